@@ -607,8 +607,8 @@ const discovery = {
 const dns = {
   dnsGatewayEnabled: optional(boolean(), 'Answer DNS queries from the catalog.'),
   dnsListenHost: optional(nullable(host()), 'Address of the gateway; null: `host`.'),
-  dnsUdpPort: optional(port(), 'UDP port; 0 or null: any free one.'),
-  dnsTcpPort: optional(port(), 'TCP port; 0 or null: any free one.'),
+  dnsUdpPort: optional(port(), 'UDP port; 0 or null: that of TCP, or any free one.'),
+  dnsTcpPort: optional(port(), 'TCP port; 0 or null: that of UDP, or any free one.'),
   dnsZones: setting(refine(list(string()), dnsNames), ['mpreg'], 'Zones the gateway answers for.'),
   dnsMinTtlSeconds: setting(secondsFromOne, 1, 'Shortest life of an answer; at least 1.'),
   dnsMaxTtlSeconds: setting(seconds(), 60, 'Longest life of an answer; at least the shortest.'),

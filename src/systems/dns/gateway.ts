@@ -1,11 +1,10 @@
 /** The sockets of the gateway: datagrams, and connections over which several questions may come. */
-import { createServer, type Server, type Socket } from 'node:net'
-import { describeThrown, type Env, KeyedRateLimiter, listenAdvice } from '../../base/index.ts'
+import { createServer, type Socket } from 'node:net'
+import { describeThrown, type Env, KeyedRateLimiter } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { Access, Viewer } from '../../visibility/index.ts'
-import { MpregError } from '../../wire/index.ts'
 import type { Answers } from './answers.ts'
-import { Datagrams } from './datagrams.ts'
+import { listenOnBoth } from './listen.ts'
 import { type Question, type ResponseCode, readQuestion, writeAnswer } from './message.ts'
 
 export interface GatewayDeps {
@@ -19,11 +18,6 @@ export interface GatewayDeps {
 
 export type Gateway = Awaited<ReturnType<typeof openGateway>>
 
-class DnsListenError extends MpregError {
-  override readonly name = 'DnsListenError'
-  readonly code = 'dns_listen'
-}
-
 const IDLE_MS = 10_000
 /** How often addresses of this machine are looked at that come and go. */
 const REFRESH_MS = 10_000
@@ -36,27 +30,18 @@ export async function openGateway(deps: GatewayDeps) {
   const { dnsListenHost, dnsTcpPort, dnsUdpPort } = settings
   const host = dnsListenHost ?? settings.host
   const responder = new Responder(deps)
-  const datagrams = await Datagrams.open(dnsUdpPort ?? 0, {
-    host,
-    reply: (message, address) => responder.reply(message, address, 'udp'),
-  }).catch((error: unknown) => {
-    throw listenError('UDP', 'dns_udp_port', host, dnsUdpPort ?? 0, error)
-  })
-  const stopRefreshing = env.timers.every(REFRESH_MS, () => void datagrams.refresh())
-
   const sockets = new Set<Socket>()
   const server = createServer((socket) => {
     sockets.add(socket.on('close', () => sockets.delete(socket)))
     converse(socket, (message) => responder.reply(message, socket.remoteAddress ?? '', 'tcp'))
   })
   server.maxConnections = CONNECTIONS_MAX
-  try {
-    await listening(server, host, dnsTcpPort ?? 0, datagrams.port)
-  } catch (error) {
-    stopRefreshing()
-    await datagrams.close()
-    throw error
-  }
+  const datagrams = await listenOnBoth(
+    server,
+    { host, reply: (message, address) => responder.reply(message, address, 'udp') },
+    { udp: dnsUdpPort ?? 0, tcp: dnsTcpPort ?? 0 },
+  )
+  const stopRefreshing = env.timers.every(REFRESH_MS, () => void datagrams.refresh())
   return {
     udpPort: datagrams.port,
     tcpPort: (server.address() as { readonly port: number }).port,
@@ -146,43 +131,6 @@ class Responder {
       return 'REFUSED'
     }
   }
-}
-
-/** With the number of the UDP port, if that is free: clients expect one port for both. */
-async function listening(
-  server: Server,
-  host: string,
-  port: number,
-  udpPort: number,
-): Promise<void> {
-  const listen = (asked: number) =>
-    new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen({ host, port: asked, exclusive: true }, () => {
-        server.off('error', reject).on('error', () => {})
-        resolve()
-      })
-    })
-  try {
-    if (port !== 0) return await listen(port)
-    await listen(udpPort).catch(() => listen(0))
-  } catch (error) {
-    throw listenError('TCP', 'dns_tcp_port', host, port, error)
-  }
-}
-
-function listenError(
-  transport: string,
-  setting: string,
-  host: string,
-  port: number,
-  error: unknown,
-): DnsListenError {
-  const advice = listenAdvice(error, { host: 'dns_listen_host', port: setting })
-  return new DnsListenError(
-    `the DNS gateway can not listen on ${host}, port ${port}, over ${transport}. ${advice}`,
-    { cause: error },
-  )
 }
 
 /** Answers the questions of a connection one after another. Who does not read its answers is asked to wait. */
