@@ -16,6 +16,7 @@ import type { CommandInit, ProgramName, RawJson, RequestInit, WaitFor } from '..
 import type { ClientCache } from './cache/cache-api.ts'
 import type { CallTarget } from './call-frame.ts'
 import type { MessageHeaders } from './headers.ts'
+import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
@@ -215,6 +216,16 @@ export interface Client<F = Functions> {
     queue: string,
     handle: (message: QueuedMessage<T>) => unknown,
     options?: ConsumeOptions,
+  ): Consumer
+  /**
+   * As `consume`, with up to `size` messages at a time. All are acknowledged when `handle` has returned; if it throws, all go back to the queue.
+   * `batch.fail` gives single ones back. `onError` and `backoff` are called for each message that failed.
+   * @throws InvalidOptionError
+   */
+  consumeBatch<T = unknown>(
+    queue: string,
+    handle: BatchHandler<T>,
+    options?: ConsumeBatchOptions,
   ): Consumer
   /** Values kept beside the code that uses them, and shared by nodes. */
   readonly cache: ClientCache

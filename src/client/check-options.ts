@@ -9,6 +9,7 @@ import { InvalidOptionError } from '../wire/browser.ts'
 import type { CallOptions, ClientOptions, RequestOptions, StreamOptions } from './api.ts'
 import type { CachePutOptions } from './cache/cache-api.ts'
 import type { ClusterCallOptions, ClusterClientOptions } from './cluster/cluster-api.ts'
+import type { ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions } from './queue/consumer.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
@@ -39,6 +40,14 @@ const CALL: OptionRules<ClusterCallOptions & CallOptions> = {
   id: is.text,
   idempotent: is.flag,
   ingress: is.texts,
+}
+const CONSUME: OptionRules<ConsumeOptions> = {
+  concurrency: is.count,
+  retryDelaySeconds: is.finiteSeconds,
+  backoff: is.callback,
+  timeoutMs: is.positiveMilliseconds,
+  signal: is.abortSignal,
+  onError: is.callback,
 }
 
 const RULES = {
@@ -89,13 +98,12 @@ const RULES = {
     headers: is.anything,
     timeoutMs: is.milliseconds,
   } satisfies OptionRules<{ headers?: object; timeoutMs?: number }>,
-  consume: {
-    concurrency: is.count,
-    retryDelaySeconds: is.finiteSeconds,
-    timeoutMs: is.positiveMilliseconds,
-    signal: is.abortSignal,
-    onError: is.callback,
-  } satisfies OptionRules<ConsumeOptions>,
+  consume: CONSUME,
+  consumeBatch: {
+    ...CONSUME,
+    size: is.count,
+    waitMs: is.milliseconds,
+  } satisfies OptionRules<ConsumeBatchOptions>,
   send: {
     topic: is.text,
     priority: is.anything,

@@ -15,6 +15,11 @@ import {
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
+import {
+  BatchConsumer,
+  type BatchHandler,
+  type ConsumeBatchOptions,
+} from './queue/batch-consumer.ts'
 import { type ConsumeOptions, type Consumer, QueueConsumer } from './queue/consumer.ts'
 import { createQueueSender, type SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
@@ -106,6 +111,21 @@ export abstract class ClientBase {
     const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
     const deps = { env: this.#env, program: this.#program, call }
     return new QueueConsumer(deps, queue, handle, options)
+  }
+
+  consumeBatch<T>(
+    queue: string,
+    handle: BatchHandler<T>,
+    options: ConsumeBatchOptions = {},
+  ): Consumer {
+    checkCallback('the handler of batches', handle)
+    checkOptions('consumeBatch', options)
+    return new BatchConsumer<T>(
+      this.#env,
+      (...given) => this.consume(queue, ...given),
+      handle,
+      options,
+    )
   }
 
   async send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {

@@ -116,6 +116,58 @@ describe('a consumer', () => {
     expect(queue.deadLetters()).toMatchObject([{ detail: 'no paper', attempts: 2 }])
   })
 
+  it('lets a backoff function decide how long a message waits, or give it up at once', async () => {
+    const { name, queue } = queueOf('later', 'hopeless')
+    const asked: unknown[] = []
+    const both = Promise.withResolvers<void>()
+    const backoff: ConsumeOptions['backoff'] = (attempt, error, { payload }) => {
+      if (asked.push([attempt, error]) === 2) both.resolve()
+      return payload === 'later' && 3_600
+    }
+    const fail = ({ payload }: QueuedMessage) => Promise.reject(payload)
+    const consumer = client.consume(name, fail, { backoff, onError: () => {} })
+    await both.promise
+    await consumer.stop()
+    expect(asked).toEqual([
+      [1, 'later'],
+      [1, 'hopeless'],
+    ])
+    expect(queue.deadLetters()).toMatchObject([{ reason: 'Rejected by consumer', attempts: 1 }])
+    expect(await client.call('queue_peek', name)).toMatchObject([
+      { payload: 'later', ready_at: expect.closeTo(Date.now() / 1000 + 3_600, -3) },
+    ])
+  })
+
+  it('reports a backoff function that returns no time, and retries the message all the same', async () => {
+    const { name } = queueOf('job')
+    const reported: string[] = []
+    const retried = Promise.withResolvers<void>()
+    await using _ = client.consume(
+      name,
+      ({ attempt }) => (attempt === 1 ? Promise.reject('no paper') : retried.resolve()),
+      { backoff: () => Number.NaN, onError: (error) => void reported.push(String(error)) },
+    )
+    await retried.promise
+    expect(reported).toEqual(['no paper', expect.stringContaining('backoff must return seconds')])
+  })
+
+  it('acknowledges a batch together, except for the messages that its function fails', async () => {
+    const { name, queue } = queueOf(1, 2, 3)
+    const handled = Promise.withResolvers<unknown[]>()
+    const consumer = client.consumeBatch<number>(
+      name,
+      (messages, batch) => {
+        for (const message of messages) if (message.payload === 2) batch.fail(message, 'even')
+        handled.resolve(messages.map(({ payload }) => payload))
+      },
+      { size: 3, waitMs: 3_600_000, backoff: () => false, onError: () => {} },
+    )
+    expect(await handled.promise).toEqual([1, 2, 3])
+    await consumer.stop()
+    expect(queue.statistics().messages_acknowledged).toBe(2)
+    expect(queue.deadLetters()).toMatchObject([{ detail: 'even' }])
+  })
+
   it('takes a message from a function that hangs, says why, and goes on with the next one', async () => {
     const { name, queue } = queueOf('hangs', 'next')
     const told: unknown[] = []

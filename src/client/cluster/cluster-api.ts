@@ -128,6 +128,7 @@ type SameAsClient<F> = Pick<
   | 'publishWithReply'
   | 'send'
   | 'consume'
+  | 'consumeBatch'
   | 'cache'
   | 'coordination'
   | 'close'

@@ -20,6 +20,7 @@ import {
   isPassing,
   ResultUnknownError,
 } from '../errors.ts'
+import { type Backoff, retryOf } from './backoff.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 import { createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
 
@@ -28,6 +29,8 @@ export interface ConsumeOptions {
   readonly concurrency?: number
   /** How long a message waits for its next delivery after its function threw; default: the setting of the queue. */
   readonly retryDelaySeconds?: number
+  /** Decides that for each failure, or gives the message up: `(attempt) => 2 ** attempt`. */
+  readonly backoff?: Backoff | undefined
   /**
    * Longest time for the function to handle a message; default: as long as it takes. Then the delivery has failed, and the consumer goes on with
    * other messages.
@@ -217,7 +220,7 @@ export class QueueConsumer<T> implements Consumer {
       createdAt: taken.created_at,
       reportProgress: (progress) => void this.#noteProgress(messageId, attempt, progress),
     })
-    const { retryDelaySeconds = null, timeoutMs } = this.#options
+    const { backoff, retryDelaySeconds = null, timeoutMs } = this.#options
     const extended = this.#extender.begin(messageId, attempt, timeoutSeconds)
     try {
       await (timeoutMs === undefined
@@ -227,11 +230,14 @@ export class QueueConsumer<T> implements Consumer {
       this.#running--
     } catch (error) {
       void this.#report(error, message)
+      const retry =
+        backoff && retryOf(backoff, error, message, (mistake) => this.#report(mistake, message))
       // The next message waits until this one is back: it may have to go first.
       await this.#settle('queue_nack', {
         ...known,
         delay_seconds: retryDelaySeconds,
         detail: describeThrown(error).message,
+        ...retry,
       })
       this.#running--
       this.#end(extended)
