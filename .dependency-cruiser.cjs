@@ -18,8 +18,14 @@ const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 /** Single files of a room that certain others may import beside its index.ts. */
 const doors = {
   client: ['^src/transport/browser\\.ts$', '^src/wire/browser\\.ts$'],
-  // What systems declare is loaded without them.
-  node: [`^src/${anyRoom}/system\\.ts$`, '^src/systems/coordination/default-group/system\\.ts$'],
+  node: [
+    // Its program sends and consumes with the code of clients.
+    '^src/client/for-nodes\\.ts$',
+    '^src/client-program\\.ts$',
+    // What systems declare is loaded without them.
+    `^src/${anyRoom}/system\\.ts$`,
+    '^src/systems/coordination/default-group/system\\.ts$',
+  ],
   debug: ['^src/client-node\\.ts$'],
   cli: ['^src/client-node\\.ts$', '^src/node/definitions\\.ts$'],
 }

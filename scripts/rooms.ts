@@ -136,6 +136,13 @@ export const roomLines: readonly RoomLine[] = [
     isReserved: true,
   },
   {
+    rooms: ['client'],
+    holds: 'What applications use. It runs in browsers too',
+    sees: ['base', 'wire'],
+    isReserved: true,
+    isBusy: true,
+  },
+  {
     rooms: ['node'],
     holds: 'Turns settings into a running node, and connects all parts',
     alsoSees: ['files', 'settings', 'systems/dns', 'systems/autodiscovery', 'monitor'],
@@ -147,13 +154,6 @@ export const roomLines: readonly RoomLine[] = [
     holds: 'Fabrics for tests, on real sockets',
     sees: ['base', 'transport', 'node', 'sim'],
     isReserved: true,
-  },
-  {
-    rooms: ['client'],
-    holds: 'What applications use. It runs in browsers too',
-    sees: ['base', 'wire'],
-    isReserved: true,
-    isBusy: true,
   },
   {
     rooms: ['debug'],

@@ -18,6 +18,7 @@ import type { CallTarget } from './call-frame.ts'
 import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
+import type { QueueManagement } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
 import type { Message, MessageOf, SubscribeOptions, Subscription } from './topics/subscription.ts'
@@ -227,6 +228,8 @@ export interface Client<F = Functions> {
     handle: BatchHandler<T>,
     options?: ConsumeBatchOptions,
   ): Consumer
+  /** Creates, inspects and controls queues: schedules, dead letters, topic routes. */
+  readonly queues: QueueManagement
   /** Values kept beside the code that uses them, and shared by nodes. */
   readonly cache: ClientCache
   /** Locks, leaders and settings that all nodes agree on. */

@@ -11,6 +11,7 @@ import type { CachePutOptions } from './cache/cache-api.ts'
 import type { ClusterCallOptions, ClusterClientOptions } from './cluster/cluster-api.ts'
 import type { ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions } from './queue/consumer.ts'
+import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
 
@@ -112,6 +113,23 @@ const RULES = {
     headers: is.object,
     messageId: is.text,
   } satisfies OptionRules<SendOptions>,
+  schedule: {
+    cron: is.text,
+    timeZone: is.text,
+    payload: is.anything,
+    topic: is.text,
+    priority: is.amount,
+    orderKey: is.text,
+    headers: is.object,
+  } satisfies OptionRules<ScheduleOptions>,
+  routeTopic: {
+    deliveryGuarantee: is.text,
+    strategy: is.text,
+    priority: is.amount,
+    weight: is.amount,
+  } satisfies OptionRules<RouteOptions>,
+  peek: { limit: is.count },
+  deadLetters: { limit: is.count },
   cache: {
     consistency: is.wordOf('eventual', 'weak', 'strong'),
     maxStalenessSeconds: is.seconds,
@@ -128,6 +146,7 @@ const RULES = {
 /** What nothing works without: the option, and what to give. */
 const NEEDED: Partial<Record<keyof typeof RULES, readonly [name: string, wanted: string]>> = {
   connect: ['url', 'the URL of a node, such as ws://127.0.0.1:10000'],
+  schedule: ['cron', "a cron expression, such as { cron: '0 2 * * *' }"],
   connectCluster: ['seeds', "URLs of nodes, such as { seeds: ['ws://127.0.0.1:10000'] }"],
 }
 

@@ -5,45 +5,27 @@ import type { CallOptions, StreamOptions } from './api.ts'
 import { type AskCache, createClientCache } from './cache/cache.ts'
 import type { ClientCache } from './cache/cache-api.ts'
 import { streamCall } from './call-stream.ts'
-import {
-  checkCallback,
-  checkFunctionName,
-  checkName,
-  checkOptions,
-  checkPatterns,
-} from './check-options.ts'
+import { checkCallback, checkFunctionName, checkOptions, checkPatterns } from './check-options.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
-import {
-  BatchConsumer,
-  type BatchHandler,
-  type ConsumeBatchOptions,
-} from './queue/batch-consumer.ts'
-import { type ConsumeOptions, type Consumer, QueueConsumer } from './queue/consumer.ts'
-import { createQueueSender, type SendOptions } from './queue/queue-sender.ts'
-import type { QueuedMessage } from './queue/queued-message.ts'
+import { QueueClient } from './queue/queue-client.ts'
 import { replyTo, streamOf } from './topics/message-stream.ts'
 import type { Message, SubscribeOptions, Subscription } from './topics/subscription.ts'
 
 export type SubscribeArguments = Required<Parameters<ClientBase['subscribe']>>
 
-export abstract class ClientBase {
+export abstract class ClientBase extends QueueClient {
   readonly #env: Env
-  readonly #program: ProgramName | undefined
-  readonly #sendToQueue = createQueueSender((options, fun, ...args) =>
-    this.callWith(options, fun, ...args),
-  )
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
 
   constructor(env: Env, program: ProgramName | undefined) {
+    super(env, program)
     this.#env = env
-    this.#program = program
   }
 
-  abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
-  /** The same; partial results go to `receiver`. */
+  /** As `callWith`; partial results go to `receiver`. */
   abstract callFollowed(
     options: CallOptions,
     fun: string,
@@ -98,40 +80,6 @@ export abstract class ClientBase {
     options: SubscribeOptions & { readonly queueMax?: number } = {},
   ): AsyncIterableIterator<Message> {
     return streamOf((...args) => this.subscribe(...args), patterns, options)
-  }
-
-  consume<T>(
-    queue: string,
-    handle: (message: QueuedMessage<T>) => unknown,
-    options: ConsumeOptions = {},
-  ): Consumer {
-    checkName('the name of a queue', queue)
-    checkCallback('the handler of messages', handle)
-    checkOptions('consume', options)
-    const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
-    const deps = { env: this.#env, program: this.#program, call }
-    return new QueueConsumer(deps, queue, handle, options)
-  }
-
-  consumeBatch<T>(
-    queue: string,
-    handle: BatchHandler<T>,
-    options: ConsumeBatchOptions = {},
-  ): Consumer {
-    checkCallback('the handler of batches', handle)
-    checkOptions('consumeBatch', options)
-    return new BatchConsumer<T>(
-      this.#env,
-      (...given) => this.consume(queue, ...given),
-      handle,
-      options,
-    )
-  }
-
-  async send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
-    checkName('the name of a queue', queue)
-    if (options !== undefined) checkOptions('send', options)
-    return this.#sendToQueue(queue, payload, options)
   }
 
   async publishWithReply(

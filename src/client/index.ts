@@ -91,6 +91,15 @@ export type { MessageHeaders } from './headers.ts'
 export type { Backoff } from './queue/backoff.ts'
 export type { Batch, BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 export type { ConsumeOptions, Consumer } from './queue/consumer.ts'
+export type {
+  DeadMessage,
+  ListedMessage,
+  ListedQueue,
+  QueueManagement,
+  QueueOptions,
+  RouteOptions,
+  ScheduleOptions,
+} from './queue/management-api.ts'
 export type { SendOptions } from './queue/queue-sender.ts'
 export type { QueuedMessage } from './queue/queued-message.ts'
 export type { Message, MessageOf, SubscribeOptions, Subscription } from './topics/subscription.ts'

@@ -21,13 +21,13 @@ import type { NodeLedger } from '../systems/ledger/index.ts'
 import { ledgerSystem } from '../systems/ledger/system.ts'
 import type { NodeProposals } from '../systems/proposals/index.ts'
 import { proposalsSystem } from '../systems/proposals/system.ts'
-import type { NodeQueues } from '../systems/queue/index.ts'
 import { queueSystem } from '../systems/queue/system.ts'
 import type { NodeRecovery } from '../systems/recovery/index.ts'
 import { recoverySystem } from '../systems/recovery/system.ts'
 import { auditSystem } from './audit/system.ts'
 import { hubsSystem } from './hubs/system.ts'
 import { persistenceSystem } from './persistence/system.ts'
+import type { NodeQueues } from './program/program-queues.ts'
 import { silencesSystem } from './silences/system.ts'
 import { tokensSystem } from './tokens/system.ts'
 
@@ -104,10 +104,12 @@ type Has<Name extends keyof NamedSystems, Given, On> = [Given] extends [On]
   ? { readonly [Key in Name]: NonNullable<NamedSystems[Key]> }
   : unknown
 
+/** All but `queues`, to which the node adds the methods of clients. */
 export const namedSystems: {
-  readonly [Name in keyof NamedSystems]: SystemDefinition<NonNullable<NamedSystems[Name]>>
+  readonly [Name in Exclude<keyof NamedSystems, 'queues'>]: SystemDefinition<
+    NonNullable<NamedSystems[Name]>
+  >
 } = {
-  queues: queueSystem,
   cache: cacheSystem,
   services: dnsSystem,
   recovery: recoverySystem,

@@ -6,7 +6,7 @@
  * "not given".
  */
 import { isIP } from 'node:net'
-import { listedNames, looksLikeMilliseconds } from '../base/index.ts'
+import { type CamelCase, listedNames, looksLikeMilliseconds } from '../base/index.ts'
 import { FilePathError, filePath } from '../files/index.ts'
 import { camelCase, keyIn, type Place, quote, snakeCase } from './report.ts'
 
@@ -79,9 +79,6 @@ export type Given<F extends Fields> = {
   readonly [K in RequiredKeys<F>]: InputOf<F[K]>
 }
 
-type CamelCase<Key> = Key extends `${infer Head}_${infer Tail}`
-  ? `${Head}${Capitalize<CamelCase<Tail>>}`
-  : Key & string
 type InCamelCase<F extends Fields> = { readonly [K in keyof F as CamelCase<K>]: F[K] }
 
 export function setting<Value, Input>(

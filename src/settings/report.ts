@@ -1,6 +1,7 @@
 /**
  * Problems found while reading settings: where, what, and what to do. They are collected, so that one start shows all of them.
  */
+import { snakeCase } from '../base/index.ts'
 import { nearestName } from '../telemetry/index.ts'
 
 export type SettingsProblemCode =
@@ -58,10 +59,7 @@ function problemText({ givenBy, key, line, message }: SettingsProblem): string {
 /** How keys are written: in the file `log_level`, in code `logLevel`. */
 export type KeyStyle = 'file' | 'code'
 
-/** `logLevel` -> `log_level`. */
-export function snakeCase(key: string): string {
-  return key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
-}
+export { snakeCase }
 
 /** `log_level` -> `logLevel`. */
 export function camelCase(key: string): string {

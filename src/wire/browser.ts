@@ -46,4 +46,5 @@ export {
   NoMajorityError,
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
+export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './systems/queue.ts'
 export type { TraceHop } from './trace-context.ts'

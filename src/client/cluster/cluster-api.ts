@@ -129,6 +129,7 @@ type SameAsClient<F> = Pick<
   | 'send'
   | 'consume'
   | 'consumeBatch'
+  | 'queues'
   | 'cache'
   | 'coordination'
   | 'close'

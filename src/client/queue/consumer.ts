@@ -134,6 +134,11 @@ export class QueueConsumer<T> implements Consumer {
     return this.#running
   }
 
+  /** Resolves when the consumer has stopped, whoever stopped it. */
+  get stopped(): Promise<void> {
+    return this.#stopped.promise
+  }
+
   readonly stop = (): Promise<void> => {
     if (!this.#isStopping) {
       this.#isStopping = true

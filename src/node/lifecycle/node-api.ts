@@ -1,5 +1,6 @@
 /** The API of a node in this process, and what it needs from its environment. */
 import type { Env } from '../../base/index.ts'
+import type { Client } from '../../client/for-nodes.ts'
 import type { ListedPeer } from '../../fabric/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
 import type { Call, CallMiddleware, FunctionOptions } from '../../rpc/index.ts'
@@ -85,6 +86,15 @@ export interface Node extends NamedSystems {
   /** The same, asking for more than a name. */
   callWith(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<unknown>
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T>
+  /** Sends a message to a queue, wherever in the fabric that is, as {@link Client.send} does. This node needs no queues of its own. */
+  readonly send: Client['send']
+  /**
+   * Consumes a queue, wherever in the fabric that is, as {@link Client.consume} does. The consumer begins when the node has started. When the node
+   * stops, running handlers get `drainSeconds` to finish, and at least 30 s.
+   */
+  readonly consume: Client['consume']
+  /** The same with several messages at a time: see {@link Client.consumeBatch}. */
+  readonly consumeBatch: Client['consumeBatch']
   /**
    * What a system offers programs in this process; undefined while it is switched off.
    * @throws InvalidOptionError for a system that this node does not have
@@ -127,6 +137,6 @@ export interface Node extends NamedSystems {
   start(): Promise<void>
   /** Stops the node when the process gets SIGINT (Ctrl-C) or SIGTERM. The second signal ends the process at once. */
   stopOnSignals(): void
-  /** Stops accepting, lets running requests finish for half a second, closes every connection. Idempotent. */
+  /** Waits for the handlers of its consumers, stops accepting, lets running requests finish for half a second, closes every connection. Idempotent. */
   stop(): Promise<void>
 }

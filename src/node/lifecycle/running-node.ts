@@ -1,6 +1,7 @@
 /** A node: its life cycle, and what it offers to programs. Its parts are made in wiring/node-host.ts and, once its id is known, in wiring/running-fabric.ts. */
 import { hostname } from 'node:os'
 import { type Env, hostForUrl } from '../../base/index.ts'
+import type { InProcessClient } from '../../client/for-nodes.ts'
 import { FunctionConflictError, type ListedPeer } from '../../fabric/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
 import {
@@ -12,6 +13,7 @@ import {
 } from '../../rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../system/index.ts'
+import { queueSystem } from '../../systems/queue/system.ts'
 import type { Log } from '../../telemetry/index.ts'
 import {
   createSocketNetwork,
@@ -44,6 +46,8 @@ import { openDescriptors } from '../process/descriptors.ts'
 import { SOFTWARE_VERSION } from '../process/software-version.ts'
 import { stopOnSignals } from '../process/stop-on-signals.ts'
 import { supervisorOf } from '../process/supervisor.ts'
+import { createProgramClient, finishHandlers } from '../program/program-client.ts'
+import { type NodeQueues, programQueues } from '../program/program-queues.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import { createConnectionLog } from '../sessions/connection-log.ts'
 import { type CallOptions, createOwnCalls, type OwnCall } from '../sessions/in-process-calls.ts'
@@ -90,6 +94,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly #listeners: Listeners
   readonly #workers: WorkerPool
   readonly #ownCalls: OwnCall
+  /** Sends and consumes for the program. */
+  readonly #client: InProcessClient
+  readonly queues: NodeQueues | undefined
   /** Undefined before the start. */
   #fabric: RunningFabric | undefined
   #examine: SelfExamination | undefined
@@ -129,6 +136,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       log: env.log,
     })
     this.#ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId)
+    this.#client = createProgramClient(host, init.network === undefined)
+    const queues = this.system(queueSystem)
+    this.queues = queues && programQueues(queues, this.#client)
     const own = builtins(
       () => this.#running().fabric.peers.views,
       () => this.#monitoringUrl,
@@ -226,6 +236,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T> {
     return this.#ownCalls(options, fun, ...args) as Promise<T>
   }
+
+  readonly send: Node['send'] = (...given) => this.#client.send(...given)
+
+  readonly consume: Node['consume'] = (...given) => this.#client.consume(...given)
+
+  readonly consumeBatch: Node['consumeBatch'] = (...given) => this.#client.consumeBatch(...given)
 
   system<Api, Snapshot>(definition: SystemDefinition<Api, Snapshot>): Api | undefined {
     return this.#host.systems.of(definition).api
@@ -379,6 +395,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       void running.fabric.start()
       const systems = this.#host.systems.start()
       if (systems !== undefined) await systems
+      this.#client.start()
     } catch (error) {
       // Some end their work here already.
       this.#host.systems.drain()
@@ -445,6 +462,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { executor, systems } = this.#host
     const wasRunning = this.#state === 'running'
     const { drainSeconds } = this.settings
+    const hasConsumers = this.#client.consumers.length > 0
+    const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
     // A node that restarts has done so. The last node of its cluster goes on serving: nobody would take over.
     const isLeft = this.#host.drain.hasLeftService
     if (
@@ -456,6 +475,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       this.#env.log.scope('server').info(`out of service, stops within ${drainSeconds} s`)
       await leaveService(this.#env, this.#host.drain, drainSeconds * 1000)
     }
+    // Handlers may call, publish and send until they end.
+    if (handlers) await handlers
+    this.#client.drain()
     this.#state = 'stopping'
     this.#monitoring?.telemetry.stopping()
     executor.refuseMore()
@@ -471,6 +493,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   /** Gives back everything a start took. */
   async #release(): Promise<void> {
+    this.#client.close()
     await this.#monitoring?.stop()
     await this.#host.systems.stop()
     this.#fabric?.stop()

@@ -1,0 +1,172 @@
+/**
+ * The client that a node is to its own program. It writes the frames of any client and reads the same answers, so senders and consumers behave as
+ * they do over a connection. The node runs each frame directly: there is no socket and no credential.
+ */
+import { type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
+import { type ProgramName, parseJson } from '../wire/browser.ts'
+import { outcomeOf, type ResponseFrame } from './answer.ts'
+import type { CallOptions } from './api.ts'
+import { encodeCall } from './call-frame.ts'
+import { ClientClosedError, RequestTimeoutError, TooManyPendingError } from './errors.ts'
+import type { Consumer } from './queue/consumer.ts'
+import { QueueClient } from './queue/queue-client.ts'
+
+/** Runs the frame of a request, and passes its answer to `respond`. @returns abandons the request */
+export type RunFrame = (text: string, respond: (answer: string) => void) => () => void
+
+interface OpenCall {
+  readonly fun: string
+  readonly text: string
+  readonly resolve: (answer: string) => void
+  readonly reject: (error: unknown) => void
+  /** Undefined: the node has not got the frame yet. */
+  abandon: (() => void) | undefined
+  deadline: DeadlineHandle<OpenCall> | undefined
+}
+
+const RECEIVE = 'queue_receive'
+const OPEN_CALLS_MAX = 10_000
+/**
+ * The node answers many calls without I/O, so a busy consumer would never return to the event loop. After so much time, or so many calls in
+ * virtual time, further calls wait for the next turn.
+ */
+const TURN_MS = 4
+const TURN_CALLS = 1_000
+
+export class InProcessClient extends QueueClient {
+  readonly #env: Env
+  readonly #run: RunFrame
+  readonly #open = new Set<OpenCall>()
+  readonly #deadlines: DeadlineQueue<OpenCall>
+  readonly #consumers = new Set<Consumer>()
+  /** Consumers ask for messages only once the node runs. */
+  #beforeStart: OpenCall[] | undefined = []
+  /** The calls since the event loop last ran timers; undefined: there were none. */
+  #turn: { readonly startedMs: number; calls: number; readonly deferred: OpenCall[] } | undefined
+  #state: 'open' | 'stopping' | 'closed' = 'open'
+
+  constructor(env: Env, program: ProgramName | undefined, run: RunFrame) {
+    super(env, program)
+    this.#env = env
+    this.#run = run
+    this.#deadlines = new DeadlineQueue<OpenCall>({
+      clock: env.clock,
+      timers: env.timers,
+      onExpire: (call) =>
+        this.#fail(call, new RequestTimeoutError(`no answer to ${call.fun} in time`)),
+    })
+  }
+
+  /** The consumers that have not ended. */
+  get consumers(): readonly Consumer[] {
+    return [...this.#consumers]
+  }
+
+  /** The node runs: consumers begin. */
+  start(): void {
+    const waiting = this.#beforeStart ?? []
+    this.#beforeStart = undefined
+    for (const call of waiting) this.#submit(call)
+  }
+
+  /** Stops all consumers, also later ones. Resolves when their running handlers have ended, and the messages are settled. */
+  async stopConsumers(): Promise<void> {
+    if (this.#state === 'open') this.#state = 'stopping'
+    await Promise.all(this.consumers.map((consumer) => consumer.stop()))
+  }
+
+  /** Ends the requests for messages that stopped consumers have left open: the node need not wait for them. */
+  drain(): void {
+    if (this.#state === 'open') this.#state = 'stopping'
+    for (const call of this.#open) if (call.fun === RECEIVE) this.#fail(call, stopped())
+  }
+
+  /** Rejects open calls and all later ones. */
+  close(): void {
+    this.#state = 'closed'
+    for (const call of this.#open) this.#fail(call, stopped())
+    this.#deadlines.close()
+  }
+
+  async callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    const { signal, timeoutMs } = options
+    if (this.#state === 'closed') throw stopped()
+    signal?.throwIfAborted()
+    if (this.#open.size >= OPEN_CALLS_MAX)
+      throw new TooManyPendingError(
+        `${OPEN_CALLS_MAX} requests wait for answers already; await some of them first`,
+      )
+    const { clock, random } = this.#env
+    const text = encodeCall(random.ulid(), fun, args, options)
+    const { promise, reject, resolve } = Promise.withResolvers<string>()
+    const call: OpenCall = { fun, text, resolve, reject, abandon: undefined, deadline: undefined }
+    const abort = (): void => this.#fail(call, signal?.reason)
+    signal?.addEventListener('abort', abort)
+    this.#open.add(call)
+    if (timeoutMs !== undefined)
+      call.deadline = this.#deadlines.add(call, clock.monotonic() + timeoutMs)
+    this.#submit(call)
+    try {
+      const answer = await promise
+      return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
+    } finally {
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {
+    this.#consumers.add(consumer)
+    void ended.then(() => this.#consumers.delete(consumer))
+    if (this.#state !== 'open') void consumer.stop()
+    return consumer
+  }
+
+  #submit(call: OpenCall): void {
+    if (!this.#open.has(call)) return
+    if (this.#beforeStart !== undefined && call.fun === RECEIVE) {
+      this.#beforeStart.push(call)
+      return
+    }
+    const { clock, timers } = this.#env
+    const nowMs = clock.monotonic()
+    if (this.#turn === undefined) {
+      this.#turn = { startedMs: nowMs, calls: 0, deferred: [] }
+      timers.after(0, () => this.#nextTurn())
+    }
+    const turn = this.#turn
+    if (++turn.calls > TURN_CALLS || nowMs - turn.startedMs > TURN_MS) turn.deferred.push(call)
+    else this.#execute(call)
+  }
+
+  #nextTurn(): void {
+    const deferred = this.#turn?.deferred ?? []
+    this.#turn = undefined
+    for (const call of deferred) this.#submit(call)
+  }
+
+  #execute(call: OpenCall): void {
+    try {
+      call.abandon = this.#run(call.text, (answer) => {
+        this.#unregister(call)
+        call.resolve(answer)
+      })
+    } catch (error) {
+      this.#fail(call, error)
+    }
+  }
+
+  #fail(call: OpenCall, error: unknown): void {
+    this.#unregister(call)
+    call.abandon?.()
+    call.reject(error)
+  }
+
+  #unregister(call: OpenCall): void {
+    if (this.#open.delete(call) && call.deadline !== undefined)
+      this.#deadlines.remove(call.deadline)
+  }
+}
+
+function stopped(): ClientClosedError {
+  return new ClientClosedError('the node has stopped')
+}

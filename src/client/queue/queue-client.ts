@@ -1,0 +1,75 @@
+/** What programs do with queues. It needs nothing but calls, so clients of a node, clients of a cluster and nodes themselves share it. */
+import type { Env } from '../../base/index.ts'
+import type { ProgramName } from '../../wire/browser.ts'
+import type { CallOptions } from '../api.ts'
+import { checkCallback, checkName, checkOptions } from '../check-options.ts'
+import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
+import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts'
+import { createQueueManagement } from './management.ts'
+import type { QueueManagement } from './management-api.ts'
+import { createQueueSender, type SendOptions } from './queue-sender.ts'
+import type { QueuedMessage } from './queued-message.ts'
+
+type Handler<T> = (message: QueuedMessage<T>) => unknown
+
+export abstract class QueueClient {
+  readonly #env: Env
+  readonly #program: ProgramName | undefined
+  readonly #sendToQueue = createQueueSender((options, fun, ...args) =>
+    this.callWith(options, fun, ...args),
+  )
+  #queues: QueueManagement | undefined
+
+  constructor(env: Env, program: ProgramName | undefined) {
+    this.#env = env
+    this.#program = program
+  }
+
+  abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
+
+  get queues(): QueueManagement {
+    this.#queues ??= createQueueManagement((options, fun) => this.callWith(options, fun))
+    return this.#queues
+  }
+
+  consume<T>(queue: string, handle: Handler<T>, options: ConsumeOptions = {}): Consumer {
+    checkCallback('the handler of messages', handle)
+    checkOptions('consume', options)
+    const consumer = this.#startConsumer(queue, handle, options)
+    return this.adopt(consumer, consumer.stopped)
+  }
+
+  consumeBatch<T>(
+    queue: string,
+    handle: BatchHandler<T>,
+    options: ConsumeBatchOptions = {},
+  ): Consumer {
+    checkCallback('the handler of batches', handle)
+    checkOptions('consumeBatch', options)
+    const { promise: stopped, resolve } = Promise.withResolvers<void>()
+    const consume = (handleOne: Handler<T>, given: ConsumeOptions): Consumer => {
+      const single = this.#startConsumer(queue, handleOne, given)
+      resolve(single.stopped)
+      return single
+    }
+    return this.adopt(new BatchConsumer<T>(this.#env, consume, handle, options), stopped)
+  }
+
+  async send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
+    checkName('the name of a queue', queue)
+    if (options !== undefined) checkOptions('send', options)
+    return this.#sendToQueue(queue, payload, options)
+  }
+
+  /** Every new consumer passes here, so that a node can stop its own. */
+  protected adopt(consumer: Consumer, _stopped: Promise<void>): Consumer {
+    return consumer
+  }
+
+  #startConsumer<T>(queue: string, handle: Handler<T>, options: ConsumeOptions): QueueConsumer<T> {
+    checkName('the name of a queue', queue)
+    const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
+    const deps = { env: this.#env, program: this.#program, call }
+    return new QueueConsumer(deps, queue, handle, options)
+  }
+}
