@@ -10,7 +10,7 @@
  * function may have run: it rejects with `ConnectionLostError`. Calls made while disconnected wait for the connection, up to their timeout.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { Coordination, Env, ResultStream, Tracer } from '../base/index.ts'
+import type { Coordination, Env, Presence, ResultStream, Tracer } from '../base/index.ts'
 import type { Connection, DialOptions } from '../transport/browser.ts'
 import type { CommandInit, ProgramName, RawJson, RequestInit, WaitFor } from '../wire/browser.ts'
 import type { ClientCache } from './cache/cache-api.ts'
@@ -132,7 +132,7 @@ export interface ClientStats {
   readonly reconnects: number
 }
 
-export interface Client<F = Functions> {
+export interface Client<F = Functions> extends Presence {
   readonly state: ClientState
   /** This client without its function types: any name, any arguments, results of type `unknown`. */
   readonly untyped: Client

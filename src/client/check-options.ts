@@ -4,6 +4,7 @@ import {
   type OptionRule,
   type OptionRules,
   optionProblem,
+  type WatchPresenceOptions,
 } from '../base/index.ts'
 import { InvalidOptionError } from '../wire/browser.ts'
 import type { CallOptions, ClientOptions, RequestOptions, StreamOptions } from './api.ts'
@@ -93,8 +94,10 @@ const RULES = {
   subscribe: {
     backlogSeconds: is.seconds,
     onLost: is.callback,
+    presence: is.anything,
     queueMax: is.count,
   } satisfies OptionRules<SubscribeOptions & { queueMax?: number }>,
+  watchPresence: { onLost: is.callback } satisfies OptionRules<WatchPresenceOptions>,
   publishWithReply: {
     headers: is.anything,
     timeoutMs: is.milliseconds,

@@ -1,5 +1,13 @@
 /** What the clients of one node and of a cluster share: operations built from calls, publications and subscriptions. */
-import type { Coordination, Env, ResultStream } from '../base/index.ts'
+import type {
+  Coordination,
+  Env,
+  Member,
+  PresenceEvent,
+  PresenceWatch,
+  ResultStream,
+  WatchPresenceOptions,
+} from '../base/index.ts'
 import type { ProgramName } from '../wire/browser.ts'
 import type { CallOptions, StreamOptions } from './api.ts'
 import { type AskCache, createClientCache } from './cache/cache.ts'
@@ -11,12 +19,23 @@ import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
 import { QueueClient } from './queue/queue-client.ts'
 import { replyTo, streamOf } from './topics/message-stream.ts'
-import type { Message, SubscribeOptions, Subscription } from './topics/subscription.ts'
+import { subscribeAsMember, watchPresence } from './topics/presence.ts'
+import type {
+  Message,
+  SubscribeOptions,
+  Subscription,
+  SubscriptionRequest,
+} from './topics/subscription.ts'
 
-export type SubscribeArguments = Required<Parameters<ClientBase['subscribe']>>
+export type SubscribeArguments = [
+  patterns: string | readonly string[],
+  receive: (message: Message) => void,
+  request: SubscriptionRequest,
+]
 
 export abstract class ClientBase extends QueueClient {
   readonly #env: Env
+  readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
 
@@ -72,7 +91,25 @@ export abstract class ClientBase extends QueueClient {
     checkPatterns(patterns)
     checkCallback('the receiver of messages', receive)
     checkOptions('subscribe', options)
-    return this.addSubscription(patterns, receive, options)
+    if (options.presence === undefined) return this.addSubscription(patterns, receive, options)
+    return subscribeAsMember(this.#env, this.#addSubscription, patterns, receive, options)
+  }
+
+  async presence<T>(topic: string): Promise<readonly Member<T>[]> {
+    const watch = await this.watchPresence<T>(topic, () => {})
+    // The list is complete, whatever becomes of the connection.
+    watch.unsubscribe().catch(() => {})
+    return watch.members
+  }
+
+  async watchPresence<T>(
+    topic: string,
+    receive: (event: PresenceEvent<T>) => unknown,
+    options: WatchPresenceOptions = {},
+  ): Promise<PresenceWatch<T>> {
+    checkCallback('the receiver of events', receive)
+    checkOptions('watchPresence', options)
+    return watchPresence(this.#env, this.#addSubscription, topic, receive, options)
   }
 
   messages(

@@ -709,7 +709,7 @@ export class NodeClient extends ClientBase {
       throw new OperationRefusedError(`the node did not accept the message on '${topic}'`)
   }
 
-  protected addSubscription(...given: SubscribeArguments): Promise<Subscription> {
+  addSubscription(...given: SubscribeArguments): Promise<Subscription> {
     return this.#subscriptions.subscribe(...given)
   }
 

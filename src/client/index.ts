@@ -15,9 +15,13 @@ export {
   type Leader,
   type LeaseOptions,
   LockTimeoutError,
+  type Member,
+  type PresenceEvent,
+  type PresenceWatch,
   type SharedChange,
   type SharedValue,
   type WatchOptions,
+  type WatchPresenceOptions,
 } from '../base/index.ts'
 export {
   InvalidUrlError,

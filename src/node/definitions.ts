@@ -27,6 +27,7 @@ import { recoverySystem } from '../systems/recovery/system.ts'
 import { auditSystem } from './audit/system.ts'
 import { hubsSystem } from './hubs/system.ts'
 import { persistenceSystem } from './persistence/system.ts'
+import { presenceSystem } from './presence/system.ts'
 import type { NodeQueues } from './program/program-queues.ts'
 import { silencesSystem } from './silences/system.ts'
 import { tokensSystem } from './tokens/system.ts'
@@ -48,6 +49,7 @@ export const definitions: readonly SystemDefinition[] = [
   defaultGroupSystem,
   commandsSystem,
   ledgerSystem,
+  presenceSystem,
 ]
 
 /** What programs reach as `node.NAME`. */

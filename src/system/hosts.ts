@@ -89,6 +89,8 @@ export interface FabricHost {
   siblings(): readonly string[]
   /** Why another cluster may not use a function here; undefined when it may. */
   refusalOf(clusterId: string | null, fun: string): string | undefined
+  /** Whether a neighbour has proved to be a node, so that the names of callers that it sends count. */
+  vouches(nodeId: string): boolean
   readonly callNode: CallNode
   /** Undefined: the settings name none. */
   readonly hubs: FabricHubs | undefined

@@ -16,6 +16,11 @@ export {
   RPC_CODES,
   RpcError,
 } from './errors.ts'
+export {
+  encodePresenceWatch,
+  presenceJoinEncoder,
+  type SubscribeEncoder,
+} from './pubsub/presence-client.ts'
 export { encodePublish, encodeSubscribe, encodeUnsubscribe } from './pubsub/pubsub-client.ts'
 export {
   followCancel,

@@ -18,8 +18,8 @@ declare global {
 
 /** Promised by docs/client.md, with some room. A page that imports `connect` alone gets no more than it needs. */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 70_000, gzipBytesMax: 25_500 },
-  everything: { names: '*', bytesMax: 87_000, gzipBytesMax: 31_000 },
+  connect: { names: '{ connect }', bytesMax: 78_000, gzipBytesMax: 27_500 },
+  everything: { names: '*', bytesMax: 96_000, gzipBytesMax: 33_500 },
 }
 
 async function bundle(names = '*') {

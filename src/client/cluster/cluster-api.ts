@@ -125,6 +125,8 @@ type SameAsClient<F> = Pick<
   | 'stream'
   | 'subscribe'
   | 'messages'
+  | 'presence'
+  | 'watchPresence'
   | 'publishWithReply'
   | 'send'
   | 'consume'

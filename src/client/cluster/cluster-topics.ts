@@ -7,9 +7,9 @@ import type { NodeClient } from '../client.ts'
 import { type ClientClosedError, isPassing } from '../errors.ts'
 import {
   type Message,
-  type SubscribeOptions,
   type Subscription,
   SubscriptionRecord,
+  type SubscriptionRequest,
 } from '../topics/subscription.ts'
 
 interface Home {
@@ -72,11 +72,11 @@ export class ClusterTopics {
   async subscribe(
     patterns: string | readonly string[],
     receive: (message: Message) => void,
-    { backlogSeconds = 0, onLost }: SubscribeOptions,
+    { backlogSeconds = 0, encode, onLost }: SubscriptionRequest,
   ): Promise<Subscription> {
     const { clock } = this.#env
     const held: Held = {
-      record: new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost),
+      record: new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost, encode),
       subscription: undefined,
       former: new Set(),
     }
@@ -178,10 +178,10 @@ export class ClusterTopics {
 
   async #attach(held: Held, client: NodeClient, backlogSeconds: number): Promise<void> {
     const { record } = held
-    const subscription = await client.subscribe(
+    const subscription = await client.addSubscription(
       record.patterns,
       (message) => record.acceptMessage(message) as undefined,
-      { backlogSeconds },
+      { backlogSeconds, encode: record.encode },
     )
     if (record.ended) return subscription.unsubscribe()
     if (held.subscription !== undefined) this.#endLater(held, held.subscription)

@@ -4,14 +4,14 @@
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
-import { encodeSubscribe, encodeUnsubscribe } from '../../wire/browser.ts'
+import { encodeUnsubscribe } from '../../wire/browser.ts'
 import type { Moment } from '../elapsed-time.ts'
 import { isPassing, OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import {
   type Message,
-  type SubscribeOptions,
   type Subscription,
   SubscriptionRecord,
+  type SubscriptionRequest,
 } from './subscription.ts'
 
 /** The connection of the client to its node. */
@@ -61,10 +61,10 @@ export class NodeSubscriptions {
   async subscribe(
     patterns: string | readonly string[],
     receive: (message: Message) => void,
-    { backlogSeconds = 0, onLost }: SubscribeOptions,
+    { backlogSeconds = 0, encode, onLost }: SubscriptionRequest,
   ): Promise<Subscription> {
     const { clock } = this.#env
-    const record = new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost)
+    const record = new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost, encode)
     await this.#announce(record, 'ack', backlogSeconds)
     return this.#handleOf(record)
   }
@@ -98,7 +98,7 @@ export class NodeSubscriptions {
     record.id = subscriptionId
     this.#records.set(subscriptionId, record)
     try {
-      const text = encodeSubscribe(u, {
+      const text = record.encode(u, {
         subscriptionId,
         patterns: record.patterns,
         subscriber: this.#subscriber,

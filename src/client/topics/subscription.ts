@@ -1,5 +1,6 @@
 /** The client's record of a subscription: what to request again after a reconnect, and which messages were seen already. */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
+import { encodeSubscribe, type SubscribeEncoder } from '../../wire/browser.ts'
 import { type Moment, secondsSince } from '../elapsed-time.ts'
 
 export interface Message {
@@ -22,6 +23,14 @@ export interface SubscribeOptions {
   readonly backlogSeconds?: number
   /** Called once when the subscription ends without `unsubscribe`: the client ended, or the node refused it after a reconnect. */
   readonly onLost?: (cause: Error) => void
+  /** Makes the subscription a member of its topics, which must have no wildcards. Watchers get this value: any JSON of up to 1,024 bytes. */
+  readonly presence?: unknown
+}
+
+/** A subscription as the parts of a client pass it on. */
+export interface SubscriptionRequest extends SubscribeOptions {
+  /** Makes its frame, on each connection. Default: a plain subscription. */
+  readonly encode?: SubscribeEncoder
 }
 
 export interface Subscription {
@@ -45,6 +54,7 @@ export class SubscriptionRecord {
   /** From then on messages may have been missed; undefined while none are. */
   missedSince: Moment | undefined
   readonly patterns: readonly string[]
+  readonly encode: SubscribeEncoder
   readonly #subscribed: Moment
   /** From before the subscription; 0: no backlog is wanted at all. */
   readonly #backlogSeconds: number
@@ -58,7 +68,9 @@ export class SubscriptionRecord {
     backlogSeconds: number,
     receive: (message: Message) => void,
     onEnd?: (cause: Error) => void,
+    encode: SubscribeEncoder = encodeSubscribe,
   ) {
+    this.encode = encode
     this.patterns = typeof patterns === 'string' ? [patterns] : [...patterns]
     this.#subscribed = { wall: clock.wall(), monotonicMs: clock.monotonic() }
     this.#backlogSeconds = backlogSeconds

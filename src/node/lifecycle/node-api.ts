@@ -1,5 +1,5 @@
 /** The API of a node in this process, and what it needs from its environment. */
-import type { Env } from '../../base/index.ts'
+import type { Env, Presence } from '../../base/index.ts'
 import type { Client } from '../../client/for-nodes.ts'
 import type { ListedPeer } from '../../fabric/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
@@ -15,6 +15,7 @@ import type { DebugView } from '../diagnosis/debug-view.ts'
 import type { Explainer } from '../diagnosis/explainer.ts'
 import type { NodeFacts } from '../diagnosis/node-facts.ts'
 import type { WorkerFunction } from '../placement/worker-pool.ts'
+import type { OwnSubscribeOptions } from '../presence/program-presence.ts'
 import type { Machine } from '../process/machine.ts'
 import type { CallOptions } from '../sessions/in-process-calls.ts'
 import type { OwnMessage } from '../sessions/in-process-subscriptions.ts'
@@ -36,7 +37,7 @@ export interface NodeDeps {
   readonly systems?: readonly SystemDefinition[]
 }
 
-export interface Node extends NamedSystems {
+export interface Node extends NamedSystems, Presence {
   readonly settings: Settings
   /** ULID of this run. */
   readonly instanceId: string
@@ -72,6 +73,12 @@ export interface Node extends NamedSystems {
   subscribe<T = unknown>(
     patterns: string | readonly string[],
     receive: (message: OwnMessage<T>) => void | Promise<void>,
+  ): () => void
+  /** The same as a member of the topics: see {@link Presence}. @throws SubscriptionError, InvalidOptionError */
+  subscribe<T = unknown>(
+    topics: string | readonly string[],
+    receive: (message: OwnMessage<T>) => void | Promise<void>,
+    options: OwnSubscribeOptions,
   ): () => void
   subscribe(
     patterns: readonly string[],

@@ -1,6 +1,12 @@
 /** A node: its life cycle, and what it offers to programs. Its parts are made in wiring/node-host.ts and, once its id is known, in wiring/running-fabric.ts. */
 import { hostname } from 'node:os'
-import { type Env, hostForUrl } from '../../base/index.ts'
+import {
+  type Env,
+  hostForUrl,
+  type Member,
+  type PresenceEvent,
+  type PresenceWatch,
+} from '../../base/index.ts'
 import type { InProcessClient } from '../../client/for-nodes.ts'
 import { FunctionConflictError, type ListedPeer } from '../../fabric/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
@@ -39,6 +45,11 @@ import type { NodeMonitoring } from '../monitoring/node-monitoring.ts'
 import { specDigest } from '../placement/spec-digest.ts'
 import { workerFile } from '../placement/worker-file.ts'
 import { createWorkerPool, type WorkerFunction, type WorkerPool } from '../placement/worker-pool.ts'
+import {
+  joiningOf,
+  type OwnSubscribeOptions,
+  watchInProcess,
+} from '../presence/program-presence.ts'
 import { problemsFunction } from '../problems/problem-exchange.ts'
 import { createSelfExamination, type SelfExamination } from '../problems/self-examination.ts'
 import { cpuWaitMs } from '../process/cpu-wait.ts'
@@ -225,8 +236,23 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   subscribe<T>(
     patterns: string | readonly string[],
     receive: (message: OwnMessage<T>) => void | Promise<void>,
+    options?: OwnSubscribeOptions,
   ): () => void {
-    return subscribeProgram(this.#host, patterns, receive)
+    const joining = options && joiningOf(this.#env, this.#host.presence, options)
+    return subscribeProgram(this.#host, patterns, receive, joining)
+  }
+
+  async presence<T>(topic: string): Promise<readonly Member<T>[]> {
+    const watch = await this.watchPresence<T>(topic, () => {})
+    await watch.unsubscribe()
+    return watch.members
+  }
+
+  watchPresence<T>(
+    topic: string,
+    receive: (event: PresenceEvent<T>) => unknown,
+  ): Promise<PresenceWatch<T>> {
+    return watchInProcess(this.#env, this.#host.presence, topic, receive)
   }
 
   call<T>(fun: string, ...args: readonly unknown[]): Promise<T> {

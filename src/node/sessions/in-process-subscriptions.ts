@@ -3,12 +3,25 @@
 import { type Env, isThenable } from '../../base/index.ts'
 import type { Exchange, Subscriber } from '../../pubsub/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import { type Message, MpregError, parseJson, sliceAt } from '../../wire/index.ts'
+import {
+  type Message,
+  MpregError,
+  parseJson,
+  type Subscription,
+  sliceAt,
+} from '../../wire/index.ts'
 
 export interface OwnSubscriptionDeps {
   readonly env: Env
   readonly exchange: Exchange
   readonly settings: Pick<Settings, 'name'>
+}
+
+/** Makes a subscription a member of its topics. */
+export interface Joining {
+  readonly member: Subscription['member']
+  /** @throws SubscriptionError */
+  admit(subscription: Subscription): void
 }
 
 /** A message as programs in the process get it. */
@@ -69,9 +82,10 @@ export function subscribeProgram<T>(
   deps: OwnSubscriptionDeps,
   patterns: string | readonly string[],
   receive: (message: OwnMessage<T>) => unknown,
+  joining?: Joining,
 ): () => void {
   const list = typeof patterns === 'string' ? [patterns] : patterns
-  return subscribeInProcess(deps, list, (message) => receive(new ReadMessage<T>(message)))
+  return subscribeInProcess(deps, list, (message) => receive(new ReadMessage<T>(message)), joining)
 }
 
 /**
@@ -83,6 +97,7 @@ export function subscribeInProcess(
   { env, exchange, settings }: OwnSubscriptionDeps,
   patterns: readonly string[],
   receive: (message: Message) => unknown,
+  joining?: Joining,
 ): () => void {
   const { clock, log, random } = env
   const failed = ({ messageId }: Message, error: unknown) =>
@@ -95,14 +110,16 @@ export function subscribeInProcess(
       failed(message, error)
     }
   })
-  const outcome = exchange.subscribe(owner, {
+  const subscription: Subscription = {
     subscriptionId: random.ulid(),
     patterns: patterns.map((pattern) => ({ pattern, exact: !/[*#]/.test(pattern) })),
     subscriber: settings.name,
     createdAt: clock.wall(),
     getBacklog: false,
     backlogSeconds: 0,
-  })
+    member: joining?.member,
+  }
+  const outcome = exchange.subscribe(owner, subscription, () => joining?.admit(subscription))
   if (!outcome.ok) throw new SubscriptionError(`${patterns.join(', ')}: ${outcome.error}`)
   return () => void exchange.removeOwner(owner)
 }

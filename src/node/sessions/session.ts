@@ -8,7 +8,7 @@
 import { type Env, LinkedList, TokenBucket } from '../../base/index.ts'
 import type { AcceptedPeer } from '../../fabric/index.ts'
 import type { Exchange, SharedBacklog, Subscriber } from '../../pubsub/index.ts'
-import { type Caller, RemoteCaller, type RequestSource } from '../../rpc/index.ts'
+import { type Caller, knownIdentity, RemoteCaller, type RequestSource } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
@@ -20,6 +20,8 @@ import {
 } from '../../transport/index.ts'
 import type { Visibility } from '../../visibility/index.ts'
 import {
+  decodePresenceJoin,
+  decodePresenceWatch,
   decodePublish,
   decodeRpcRequest,
   decodeSubscribe,
@@ -39,9 +41,11 @@ import {
   RpcError,
   type Subscription,
 } from '../../wire/index.ts'
+import type { NodePresence } from '../presence/node-presence.ts'
 import type { Systems } from '../wiring/systems.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
 import type { AdmittedRequests } from './admitted-requests.ts'
+import { SubscriptionError } from './in-process-subscriptions.ts'
 import type { Publications } from './publications.ts'
 import { Replay } from './replay.ts'
 import type { SessionRecords } from './session-records.ts'
@@ -52,6 +56,7 @@ export interface SessionDeps {
   readonly settings: Settings
   readonly exchange: Exchange
   readonly publications: Publications
+  readonly presence: NodePresence
   readonly visibility: Pick<Visibility, 'rights' | 'viewers'>
   /** What systems do with frames of clients, by role. */
   readonly roles: Systems['roles']
@@ -187,7 +192,11 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         this.#publish(frame, text)
         break
       case 'pubsub-subscribe':
-        this.#subscribe(frame)
+      case 'presence-join':
+        this.#subscribe(frame, text)
+        break
+      case 'presence-watch':
+        this.#watchPresence(frame)
         break
       case 'pubsub-unsubscribe':
         this.#unsubscribe(frame)
@@ -244,7 +253,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   close(info: CloseInfo): void {
-    const { exchange, fabric, records } = this.#deps
+    const { exchange, fabric, presence, records } = this.#deps
+    presence.removeOwner(this)
     const subscriptions = exchange.removeOwner(this)
     const inFlight = this.inFlight.size
     const nodeId = this.#peer?.link?.nodeId
@@ -358,14 +368,18 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     }
   }
 
-  #subscribe(frame: Frame): void {
-    const { exchange, fabric, records, visibility } = this.#deps
+  #subscribe(frame: Frame, text: string): void {
+    const { exchange, fabric, presence, records, visibility } = this.#deps
     records.counters.subscribe++
     try {
-      const { u, subscription } = decodeSubscribe(frame)
-      const outcome = exchange.subscribe(this, subscription, () =>
-        visibility.rights?.demandSubscribe(this.#caller, subscription.patterns),
-      )
+      const { u, subscription } =
+        frame.role === 'presence-join'
+          ? decodePresenceJoin(frame, text, knownIdentity(this.#caller))
+          : decodeSubscribe(frame)
+      const outcome = exchange.subscribe(this, subscription, () => {
+        visibility.rights?.demandSubscribe(this.#caller, subscription.patterns)
+        presence.admit(subscription)
+      })
       records.subscribed(outcome.ok)
       if (!outcome.ok) {
         this.#send(encodeAck(u, false, outcome.error))
@@ -397,12 +411,40 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     }
   }
 
+  /** The acknowledgement follows the first report, which has all members. */
+  #watchPresence(frame: Frame): void {
+    const { presence, records, visibility } = this.#deps
+    records.counters.subscribe++
+    try {
+      const { subscription_id: id, topic, u } = decodePresenceWatch(frame)
+      visibility.rights?.demandSubscribe(this.#caller, [{ pattern: topic, exact: true }])
+      const tail = notificationTail(id)
+      let isFirst = true
+      presence.watchFor(this, id, topic, (report) => {
+        try {
+          this.connection.send(encodeNotification(report, tail, 'live'))
+          if (isFirst) this.#send(encodeAck(u, true, null))
+        } catch (error) {
+          // A watch must have no gap. A client that reconnects asks for all members, and learns why it can not have them.
+          presence.unwatch(this, id)
+          const why = `the members of ${topic} do not fit into one message: ${errorLine(error)}`
+          if (isFirst) this.#send(encodeAck(u, false, why))
+          else this.connection.close(CLOSE_POLICY_VIOLATION, 'a change of presence is too large')
+        }
+        isFirst = false
+      })
+    } catch (error) {
+      this.#refuseOperation(frame, error)
+    }
+  }
+
   #unsubscribe(frame: Frame): void {
-    const { exchange, records } = this.#deps
+    const { exchange, presence, records } = this.#deps
     records.counters.unsubscribe++
     try {
       const { u, subscriptionId } = decodeUnsubscribe(frame)
-      const known = exchange.unsubscribe(this, subscriptionId)
+      const known =
+        exchange.unsubscribe(this, subscriptionId) || presence.unwatch(this, subscriptionId)
       this.#tails?.delete(subscriptionId)
       this.#replays?.delete(subscriptionId)
       this.#send(encodeAck(u, known, null))
@@ -460,6 +502,10 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   #refuseOperation(frame: Frame, error: unknown): void {
     if (error instanceof RpcError) {
       this.#send(encodeAck(idOf(frame.u), false, String(error.details ?? error.message)))
+      return
+    }
+    if (error instanceof SubscriptionError) {
+      this.#send(encodeAck(idOf(frame.u), false, error.message))
       return
     }
     const line = errorLine(error)

@@ -17,6 +17,8 @@ import { createNodeStorage, type StoragePlace } from '../persistence/node-storag
 import { type FabricFunctions, FabricPlacement } from '../placement/fabric-placement.ts'
 import { createForeignOffers, type ForeignOfferBook } from '../placement/foreign-offers.ts'
 import { createNotFoundReasons } from '../placement/not-found-reasons.ts'
+import type { NodePresence } from '../presence/node-presence.ts'
+import { presenceSystem } from '../presence/system.ts'
 import type { Machine } from '../process/machine.ts'
 import { InProcessSubscriber, subscribeInProcess } from '../sessions/in-process-subscriptions.ts'
 import { Publications } from '../sessions/publications.ts'
@@ -149,6 +151,10 @@ export class NodeHost {
       isBuiltin: builtins.isBuiltin,
       clients: () => [...this.sessions].filter(({ isPeer }) => !isPeer).length,
     })
+  }
+
+  get presence(): NodePresence {
+    return this.systems.of(presenceSystem).api as NodePresence
   }
 
   /** Takes up what earlier runs kept; undefined: nothing did. */

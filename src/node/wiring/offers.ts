@@ -7,6 +7,7 @@ import {
   encodeJson,
   type FunctionEntry,
   normalizeScope,
+  PRESENCE_TAG,
   RawJson,
   REPORT_FUNCTION,
   type Subscription,
@@ -32,6 +33,7 @@ export function createOffers(
     scope: normalizeScope(settings.topicScope),
     tags: [...settings.topicTags].sort(),
   }
+  const memberLabels = { ...topicLabels, tags: [...topicLabels.tags, PRESENCE_TAG].sort() }
 
   function ofFunction(fn: RegisteredFunction): Offer<FunctionEntry> {
     let offer = offered.get(fn)
@@ -41,11 +43,15 @@ export function createOffers(
     }
     return offer
   }
-  const ofSubscription = ({ patterns, subscriptionId }: Subscription): Offer<TopicEntry> => ({
+  const ofSubscription = ({
+    member,
+    patterns,
+    subscriptionId,
+  }: Subscription): Offer<TopicEntry> => ({
     subscription_id: subscriptionId,
     // An entry does not say that a client compares a pattern literally, so other nodes may send messages that only seem to match.
     patterns: [...new Set(patterns.map(({ pattern }) => pattern))],
-    ...topicLabels,
+    ...(member === undefined ? topicLabels : memberLabels),
   })
 
   return {

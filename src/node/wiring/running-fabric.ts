@@ -26,6 +26,7 @@ import { nodeProblem } from '../placement/node-problem.ts'
 import { RemoteCalls } from '../placement/remote-calls.ts'
 import { RemovedFunctions } from '../placement/removed-functions.ts'
 import { AdmittedRequests } from '../sessions/admitted-requests.ts'
+import { createCallerTrust } from '../sessions/caller-trust.ts'
 import { CLIENT_ROLES, DialedSessions } from '../sessions/dialed-sessions.ts'
 import { FabricMessages } from '../sessions/fabric-messages.ts'
 import { Session, type SessionDeps } from '../sessions/session.ts'
@@ -169,6 +170,7 @@ export class RunningFabric {
       avoid: (id, isAvoided) => remote.avoid(id, isAvoided),
       siblings: () => remote.hops.siblings(),
       refusalOf: remote.admission.requestRefusal,
+      vouches: createCallerTrust(settings, fabric.peers).vouches,
       callNode: remote.callNode,
       hubs: fabric.hubs && { links: fabric.hubs, ask: remote.hubs?.ask },
       requests: this.#requests,
@@ -188,6 +190,7 @@ export class RunningFabric {
       settings,
       exchange,
       publications,
+      presence: this.host.presence,
       visibility,
       roles: systems.roles,
       records: sessionRecords,

@@ -37,6 +37,10 @@ export interface Subscription {
   readonly createdAt: number
   readonly getBacklog: boolean
   readonly backlogSeconds: number
+  /** With presence: a secret of the subscriber, the name of its token, and the JSON text that it says about itself. */
+  readonly member?:
+    | { readonly key: string; readonly identity: string | null; readonly data: string }
+    | undefined
 }
 
 const MessageFields = Type.Object({

@@ -1,0 +1,210 @@
+/** Presence at a node: connects its members and watches with exchange, catalog and router, and keeps the watches of each connection. */
+import { type Cancel, type PresenceReport, presenceTopicProblem } from '../../base/index.ts'
+import {
+  OwnMembers,
+  type PresenceLinks,
+  TopicWatches,
+  topicProblem,
+  type Watcher,
+} from '../../pubsub/index.ts'
+import type { FabricHost, FabricPart, SystemHost } from '../../system/index.ts'
+import {
+  encodeMessage,
+  encodePresenceReport,
+  type FabricMessage,
+  type MemberRecord,
+  type Message,
+  PRESENCE_TAG,
+  PRESENCE_TOPIC,
+  type PresencePayload,
+  presencePayloads,
+  type Subscription,
+  type TopicEntry,
+} from '../../wire/index.ts'
+import { SubscriptionError } from '../sessions/in-process-subscriptions.ts'
+
+/** Of all connections together. */
+const WATCHES_MAX = 100_000
+
+export class NodePresence {
+  readonly #host: SystemHost
+  /** Names this process, in messages to nodes and as the publisher of reports. */
+  readonly #run: string
+  readonly #members: OwnMembers
+  readonly #watches: TopicWatches
+  /** What ends each watch of a connection, by its id. */
+  readonly #byOwner = new Map<object, Map<string, Cancel>>()
+  /** A report is encoded once for all its watchers. */
+  readonly #encoded = new WeakMap<object, Message>()
+  readonly #stopObserving: Cancel[] = []
+  /** Undefined before the start, and after the stop. */
+  #fabric: FabricHost | undefined
+  #watchCount = 0
+  #refused = 0
+  #reports = 0
+  #sent = 0
+
+  constructor(host: SystemHost) {
+    const { env, exchange } = host
+    this.#host = host
+    this.#run = env.random.ulid()
+    const links: PresenceLinks = {
+      send: (nodeId, payload) => this.#send(nodeId, payload),
+      nodesWith: (topic) => this.#nodesWith(topic),
+      isGone: (nodeId) => this.#fabric?.nodeProblem(nodeId) !== undefined,
+      synced: () => this.#fabric?.synced(),
+    }
+    this.#watches = new TopicWatches(env.timers, links, (topic) => this.#members.membersOf(topic))
+    this.#members = new OwnMembers(env, this.#run, links, (...change) =>
+      this.#watches.changedHere(...change),
+    )
+    exchange.observe(this.#members)
+  }
+
+  join(fabric: FabricHost): FabricPart {
+    this.#fabric = fabric
+    this.#stopObserving.push(
+      fabric.membership.observe(({ event }) => this.#review(fabric, event.node_id)),
+      fabric.catalog.observe(({ delta }) => {
+        if (!this.#watches.isEmpty) for (const entry of delta.topics) this.#noteAnnounced(entry)
+      }),
+    )
+    const receive = (from: string, message: FabricMessage) => this.#receive(fabric, from, message)
+    return {
+      messages: [{ type: 'data', topicPrefix: PRESENCE_TOPIC, receive }],
+      linked: (nodeId) => this.#review(fabric, nodeId),
+    }
+  }
+
+  stop(): void {
+    for (const stop of this.#stopObserving) stop()
+    this.#fabric = undefined
+    this.#watches.stop()
+    this.#members.stop()
+  }
+
+  /** To be called before the exchange adds a subscription. @throws SubscriptionError if it has presence and can not join */
+  admit(subscription: Subscription): void {
+    this.#refuseIf(this.#members.problem(subscription))
+  }
+
+  /** For the node's own program. @returns ends the watch. @throws SubscriptionError */
+  watch(topic: string, watcher: Watcher): Cancel {
+    this.#refuseIf(presenceTopicProblem(topic) ?? topicProblem(topic))
+    return this.#watches.watch(topic, watcher)
+  }
+
+  /** For a connection, which gets reports as messages. A watch with the same id is replaced. @throws SubscriptionError */
+  watchFor(owner: object, id: string, topic: string, deliver: (report: Message) => void): void {
+    this.unwatch(owner, id)
+    const held = this.#byOwner.get(owner) ?? new Map<string, Cancel>()
+    if (held.size >= this.#host.settings.pubsubSubscriptionsPerConnectionMax)
+      this.#refuseIf(`overloaded: ${held.size} watches on this connection already; end some first`)
+    if (this.#watchCount >= WATCHES_MAX)
+      this.#refuseIf(`overloaded: this node has ${WATCHES_MAX} watches; use a further node`)
+    const end = this.watch(topic, (report) => deliver(this.#messageOf(topic, report)))
+    this.#byOwner.set(owner, held.set(id, end))
+    this.#watchCount++
+  }
+
+  /** False for an id that is no watch of this connection. */
+  unwatch(owner: object, id: string): boolean {
+    const held = this.#byOwner.get(owner)
+    const end = held?.get(id)
+    if (held === undefined || end === undefined) return false
+    held.delete(id)
+    if (held.size === 0) this.#byOwner.delete(owner)
+    this.#watchCount--
+    end()
+    return true
+  }
+
+  removeOwner(owner: object): void {
+    for (const id of this.#byOwner.get(owner)?.keys() ?? []) this.unwatch(owner, id)
+  }
+
+  snapshot() {
+    return {
+      members: this.#members.size,
+      watches: this.#watchCount,
+      refused: this.#refused,
+      ...this.#watches.snapshot(),
+    }
+  }
+
+  #refuseIf(problem: string | undefined): void {
+    if (problem === undefined) return
+    this.#refused++
+    throw new SubscriptionError(problem)
+  }
+
+  #messageOf(topic: string, report: PresenceReport<MemberRecord>): Message {
+    const known = this.#encoded.get(report)
+    if (known !== undefined) return known
+    const fields = {
+      topic,
+      timestamp: this.#host.env.clock.wall(),
+      messageId: `${this.#run}-${++this.#reports}`,
+      publisher: this.#run,
+    }
+    const text = encodeMessage({ ...fields, payload: encodePresenceReport(report) })
+    const message = { ...fields, text }
+    this.#encoded.set(report, message)
+    return message
+  }
+
+  /** A node that is back after a false alarm announces nothing: its entries have stayed in the catalog. */
+  #review({ catalog }: FabricHost, nodeId: string): void {
+    if (this.#watches.isEmpty) return
+    this.#watches.review(nodeId)
+    for (const { entry, kind } of catalog.entriesOf(nodeId))
+      if (kind === 'topics') this.#noteAnnounced(entry)
+  }
+
+  #noteAnnounced(entry: TopicEntry): void {
+    if (!this.#isOtherMember(entry)) return
+    for (const topic of entry.patterns) this.#watches.announced(entry.node_id, topic)
+  }
+
+  #nodesWith(topic: string): ReadonlySet<string> {
+    const entries = this.#fabric?.catalog.matchTopics(topic) ?? []
+    return new Set(entries.filter((one) => this.#isOtherMember(one)).map((one) => one.node_id))
+  }
+
+  #isOtherMember({ cluster_id, node_id, tags }: TopicEntry): boolean {
+    const isOfCluster = cluster_id === this.#host.settings.clusterId
+    return isOfCluster && node_id !== this.#fabric?.nodeId && tags.includes(PRESENCE_TAG)
+  }
+
+  #send(node: string, payload: PresencePayload): void {
+    const id = `${this.#run}-m${++this.#sent}`
+    this.#fabric?.router.send(
+      { id, topic: PRESENCE_TOPIC, type: 'data', payload: presencePayloads.encode(payload) },
+      { node },
+    )
+  }
+
+  #receive(fabric: FabricHost, from: string, message: FabricMessage): void {
+    const { routing_path, source_cluster } = message.headers
+    const [origin = from] = routing_path
+    if (this.#fabric === undefined) return
+    if (source_cluster !== this.#host.settings.clusterId) {
+      fabric.router.drop(message, 'cluster_not_allowed')
+      return
+    }
+    const payload = fabric.router.read(message, presencePayloads)
+    if (payload === undefined) return
+    if (payload.kind === 'ask') this.#members.answer(origin, payload)
+    else this.#watches.receive(origin, fabric.vouches(from) ? payload : withoutNames(payload))
+  }
+}
+
+type Answer = PresencePayload<'answered' | 'change' | 'list'>
+
+/** As with calls, names count only from a neighbour that has proved to be a node. */
+function withoutNames(payload: Answer): Answer {
+  const unnamed = (member: MemberRecord) => ({ ...member, identity: null })
+  if (payload.kind === 'list') return { ...payload, members: payload.members.map(unnamed) }
+  if (payload.kind === 'change') return { ...payload, joined: payload.joined.map(unnamed) }
+  return payload
+}

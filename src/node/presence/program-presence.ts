@@ -1,0 +1,89 @@
+/** Presence for the program that runs a node: the methods of a client, without a connection. */
+import {
+  type Env,
+  type Member,
+  MemberList,
+  type OptionRules,
+  optionProblem,
+  optionRules,
+  type PresenceEvent,
+  type PresenceReport,
+  type PresenceWatch,
+} from '../../base/index.ts'
+import {
+  checkedMemberData,
+  encodeJson,
+  encodePresenceReport,
+  errorLine,
+  InvalidOptionError,
+  parseJson,
+} from '../../wire/index.ts'
+import type { Joining } from '../sessions/in-process-subscriptions.ts'
+import type { NodePresence } from './node-presence.ts'
+
+export interface OwnSubscribeOptions {
+  /** Makes the subscription a member of its topics, which must have no wildcards. Watchers get this value: any JSON of up to 1,024 bytes. */
+  readonly presence?: unknown
+}
+
+const RULES: OptionRules<OwnSubscribeOptions> = { presence: optionRules.anything }
+const KEY_BYTES = 16
+
+/** Undefined: the options ask for no presence. @throws InvalidOptionError, EncodingError */
+export function joiningOf(
+  { random }: Env,
+  presence: NodePresence,
+  options: OwnSubscribeOptions,
+): Joining | undefined {
+  const problem = optionProblem('subscribe', options, RULES)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+  if (options.presence === undefined) return undefined
+  const text = encodeJson(options.presence)
+  try {
+    const member = {
+      key: random.bytes(KEY_BYTES).join(),
+      identity: null,
+      data: checkedMemberData(text),
+    }
+    return { member, admit: (subscription) => presence.admit(subscription) }
+  } catch (error) {
+    throw new InvalidOptionError(errorLine(error), { cause: error })
+  }
+}
+
+/** What `receive` throws, or rejects with, is logged. @throws SubscriptionError */
+export async function watchInProcess<T>(
+  { log }: Env,
+  presence: NodePresence,
+  topic: string,
+  receive: (event: PresenceEvent<T>) => unknown,
+): Promise<PresenceWatch<T>> {
+  if (typeof receive !== 'function')
+    throw new InvalidOptionError(`the receiver of events must be a function, got ${typeof receive}`)
+  async function emit(event: PresenceEvent<T>): Promise<void> {
+    try {
+      await receive(event)
+    } catch (error) {
+      log.scope('pubsub').error(`watcher of the presence on ${topic} failed`, error)
+    }
+  }
+  const list = new MemberList<T>(emit)
+  const begun = Promise.withResolvers<void>()
+  const end = presence.watch(topic, (report) => {
+    // The program may subscribe or watch in `receive`, so it runs after the change is complete.
+    void Promise.resolve().then(() => {
+      list.apply(parseJson(encodePresenceReport(report).text) as PresenceReport<Member<T>>)
+      begun.resolve()
+    })
+  })
+  await begun.promise
+  return {
+    get members() {
+      return list.members
+    },
+    async unsubscribe() {
+      list.close()
+      end()
+    },
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Presence as nodes read and write it: the frames of clients (presence-client.ts), and the messages between nodes. These travel as `data`
+ * messages, which nodes without presence pass on. Only a node whose subscription has {@link PRESENCE_TAG} in the catalog is ever asked.
+ */
+import { Type } from 'typebox'
+import { copiedText, type PresenceReport } from '../../base/index.ts'
+import { nestsDeeper, refuseUnfit, wholeCharacters } from '../codec/carried-text.ts'
+import * as t from '../codec/fields.ts'
+import { encodeJson, RawJson, sliceAt } from '../codec/json.ts'
+import { payloadCodec } from '../codec/payload-codec.ts'
+import { CorrelationId, frameSchema, Name } from '../codec/schema.ts'
+import { FrameError } from '../errors.ts'
+import { decodeSubscribe, type Subscription } from './pubsub.ts'
+
+export const PRESENCE_TOPIC = 'mpreg.presence'
+export const PRESENCE_TAG = 'mpreg.presence'
+
+/** Every watcher gets the data of every member. */
+const DATA_BYTES_MAX = 1024
+const DATA_DEPTH_MAX = 16
+
+const joinFrame = frameSchema(
+  Type.Object({ member: Type.Object({ key: Name, data: Type.Unknown() }) }),
+)
+const watchFrame = frameSchema(
+  Type.Object({ subscription_id: Name, topic: Type.String(), u: CorrelationId }),
+)
+
+/** @param identity the name of the client's token. @throws FrameError */
+export function decodePresenceJoin(
+  parsed: object,
+  text: string,
+  identity: string | null,
+): { u: string; subscription: Subscription } {
+  const { key } = joinFrame.parse(parsed).member
+  const { u, subscription } = decodeSubscribe({ ...parsed, role: 'pubsub-subscribe' })
+  const data = checkedMemberData(sliceAt(text, ['member', 'data']) ?? 'null')
+  return { u, subscription: { ...subscription, member: { key, identity, data } } }
+}
+
+/** @throws FrameError */
+export function decodePresenceWatch(parsed: unknown): ReturnType<typeof watchFrame.parse> {
+  return watchFrame.parse(parsed)
+}
+
+/** The JSON text of a member's data, fit for every watcher. @throws FrameError */
+export function checkedMemberData(text: string): string {
+  const bytes = new TextEncoder().encode(text).length
+  if (bytes > DATA_BYTES_MAX)
+    throw new FrameError(
+      'presence',
+      `has ${bytes} bytes of JSON and at most ${DATA_BYTES_MAX} are allowed; pass an id, and look up the rest`,
+    )
+  if (nestsDeeper(text, DATA_DEPTH_MAX))
+    throw new FrameError('presence', `must not nest deeper than ${DATA_DEPTH_MAX} levels`)
+  refuseUnfit(text, 'presence')
+  return copiedText(wholeCharacters(text))
+}
+
+/** JSON inside a text. It becomes part of notifications as it is, so it must parse. */
+const memberData: t.Field<string> = {
+  ...t.id,
+  read(value, reading, at) {
+    const text = t.id.read(value, reading, at)
+    JSON.parse(text)
+    return checkedMemberData(text)
+  },
+}
+
+const memberRecord = t.record({ id: t.id, identity: t.textOrNull, data: memberData })
+export type MemberRecord = t.RecordOf<typeof memberRecord>
+
+/** A state of one topic's members at one node. Versions rise within a `run`, which is the life of the node's process. */
+const topicVersion = { topic: t.id, run: t.text(''), version: t.natural() }
+
+const presenceRecords = {
+  /** Asks for the lists that differ from these versions, and for the changes of the next seconds. */
+  ask: t.record({ kind: t.literal('ask'), topics: t.list(t.record(topicVersion)) }),
+  list: t.record({ kind: t.literal('list'), ...topicVersion, members: t.list(memberRecord) }),
+  change: t.record({
+    kind: t.literal('change'),
+    ...topicVersion,
+    /** The version before the change. */
+    since: t.natural(),
+    joined: t.list(memberRecord),
+    left: t.texts,
+  }),
+  /** Ends the answer to `ask`: it shows that the node is there when no list differs. */
+  answered: t.record({ kind: t.literal('answered') }),
+}
+export const presencePayloads = payloadCodec(presenceRecords)
+
+export type PresencePayload<
+  Kind extends keyof typeof presenceRecords = keyof typeof presenceRecords,
+> = t.RecordOf<(typeof presenceRecords)[Kind]>
+
+/** The payload of a watcher's notification. */
+export function encodePresenceReport(report: PresenceReport<MemberRecord>): RawJson {
+  const shown = ({ data, id, identity }: MemberRecord) => ({
+    id,
+    identity,
+    data: new RawJson(data),
+  })
+  if ('members' in report) return new RawJson(encodeJson({ members: report.members.map(shown) }))
+  return new RawJson(encodeJson({ joined: report.joined.map(shown), left: report.left }))
+}
