@@ -1,6 +1,7 @@
 /**
  * From what was given to the settings a node runs with: checks, defaults, and the rules that concern several settings at once.
  */
+import { isEncryptedUrl } from '../base/index.ts'
 import { createLogScopes, type LogScopes } from '../telemetry/index.ts'
 import { checkCredentials } from './credential-rules.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
@@ -15,6 +16,7 @@ import {
   settingFields,
 } from './schema.ts'
 import { strictIsolation } from './structures.ts'
+import { checkTls } from './tls-rules.ts'
 
 export interface ResolveOptions {
   /** Subsystems this node has; settings of another one get a warning. Default: all. */
@@ -75,7 +77,7 @@ export function settingsDocument(settings: Settings): Record<string, unknown> {
 
 /** The rules that concern several settings. */
 function settle(checked: Settings, place: Place): Settings {
-  checkCertificate(checked, place)
+  checkTls(checked, place)
   checkCredentials(checked, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
@@ -105,28 +107,14 @@ function checkCredentialNames(checked: Settings, place: Place): void {
   }
 }
 
-/** A secure listener must never start without a certificate, and half a certificate is a mistake. */
-function checkCertificate({ listen, tlsCertFile, tlsKeyFile }: Settings, place: Place): void {
-  const cert = keyIn(place, 'tlsCertFile')
-  const key = keyIn(place, 'tlsKeyFile')
-  const secure = listen.find((url) => /^(wss|tcps):/i.test(url))
-  if (tlsCertFile !== null && tlsKeyFile === null)
-    place.setting('tlsCertFile').badValue(`is of no use without ${key}`)
-  else if (tlsCertFile === null && tlsKeyFile !== null)
-    place.setting('tlsKeyFile').badValue(`is of no use without ${cert}`)
-  else if (tlsCertFile === null && secure !== undefined) {
-    place.setting('listen').badValue(`"${secure}" needs a certificate: set ${cert} and ${key}`)
-  }
-}
-
 /** What a federation demands must be what the node does: a demand that nothing enforces is refused. */
 function checkFederationDemands(
-  { federationConfig: config, listen, tlsRequireClientCert, tlsVerifyPeers }: Settings,
+  { federationConfig: config, listen, tlsOnly, tlsRequireClientCert, tlsVerifyPeers }: Settings,
   place: Place,
 ): void {
   const { requireEncryptedConnections, requireMutualAuthentication } = config.securityPolicy
   const demand = (key: string) => place.setting('securityPolicy').setting(key)
-  const isSecure = listen.length > 0 && listen.every((url) => /^(wss|tcps):/i.test(url))
+  const isSecure = tlsOnly || (listen.length > 0 && listen.every(isEncryptedUrl))
   if (requireEncryptedConnections && !isSecure) {
     demand('requireEncryptedConnections').badValue(
       'asks for TLS, but the node listens without: give "wss://" and "tcps://" addresses only in `listen`',

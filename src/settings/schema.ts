@@ -132,6 +132,10 @@ const transport = {
     nodeUrls,
     'More addresses to listen on, such as `wss://0.0.0.0:9443` or `tcp://127.0.0.1:9001`; port 0: any free one.',
   ),
+  tlsOnly: optional(
+    boolean(),
+    'Use only TLS on the network: `port` is a `wss` listener, the node id begins with `wss://`, and the node dials no plain address. Plain listeners need a loopback address.',
+  ),
   tlsCertFile: optional(
     nullable(path()),
     'PEM file with the certificate of the node, for its `wss` and `tcps` listeners and towards peers.',

@@ -37,6 +37,16 @@ export function isDnsPeerUrl(url: string): boolean {
   return /^dns\+/i.test(url)
 }
 
+/** Whether connections to a URL use TLS. That includes `dns+wss://` and `dns+srv+wss://` among the peers. */
+export function isEncryptedUrl(url: string): boolean {
+  return /^(?:[a-z+]+\+)?(?:wss|tcps):/i.test(url)
+}
+
+/** Whether only programs of this machine can reach an address. */
+export function isLoopbackHost(host: string): boolean {
+  return /^(?:localhost|::1|\[::1\]|127(?:\.\d{1,3}){3})$/.test(host)
+}
+
 /** `localhost` is the loopback address, whichever family; a dot at the end of a name changes nothing. */
 function comparableHost(host: string): string {
   const name = host.endsWith('.') ? host.slice(0, -1) : host

@@ -123,6 +123,8 @@ export class Admission {
     this.#options.onRefused?.(record)
     if (reason === 'departed' && this.#goodbyeLog.debugOn)
       this.#goodbyeLog.debug(`refused because departed peer=${shown} remote=${remote}`)
+    // One list of peers for all nodes is the usual case, and a node cannot know every name of its own.
+    if (reason === 'self') return
     if (reason === 'federation' && this.#policy.logConnectionRejections === false) return
     this.#oncePerPeer.log(`refused ${remote}`, (more) => {
       this.#log.warn(

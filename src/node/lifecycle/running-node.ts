@@ -63,7 +63,7 @@ import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import { createConnectionLog } from '../sessions/connection-log.ts'
 import { type CallOptions, createOwnCalls, type OwnCall } from '../sessions/in-process-calls.ts'
 import { type OwnMessage, subscribeProgram } from '../sessions/in-process-subscriptions.ts'
-import { Listeners } from '../sessions/listeners.ts'
+import { Listeners, mainProtocol } from '../sessions/listeners.ts'
 import { checkHooks, type PublishMiddleware } from '../sessions/publish-middleware.ts'
 import type { NodeTokens } from '../tokens/node-tokens.ts'
 import { tokensSystem } from '../tokens/system.ts'
@@ -177,9 +177,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   get url(): string {
     const { host, advertisedUrls } = this.settings
-    if (!isWildcardHost(host)) return `ws://${hostForUrl(host)}:${this.#listeners.port}`
+    const protocol = mainProtocol(this.settings)
+    if (!isWildcardHost(host)) return `${protocol}://${hostForUrl(host)}:${this.#listeners.port}`
     // A wildcard address cannot be dialed: the node's id is the URL it advertises, or has the machine's name.
-    return advertisedUrls[0] ?? `ws://${hostname()}:${this.#listeners.port}`
+    return advertisedUrls[0] ?? `${protocol}://${hostname()}:${this.#listeners.port}`
   }
 
   get endpoints(): readonly string[] {

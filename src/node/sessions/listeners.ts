@@ -106,10 +106,8 @@ export class Listeners {
       },
     }
     const tls = { verify: settings.tlsRequireClientCert, ...files }
-    const main = { protocol: 'ws' as const, host: settings.host, port: this.#port }
-    await this.#listen({ ...shared, ...main, access: plain }, accept)
-    for (const url of settings.listen) {
-      const target = listenTarget(url)
+    const main = { protocol: mainProtocol(settings), host: settings.host, port: this.#port }
+    for (const target of [main, ...settings.listen.map(listenTarget)]) {
       const isSecure = target.protocol === 'wss' || target.protocol === 'tcps'
       const guard = isSecure ? { access: secure, tls } : { access: plain }
       await this.#listen({ ...shared, ...target, ...guard }, accept)
@@ -179,6 +177,11 @@ export class Listeners {
       env.log.scope('server').error('on_port_assigned failed', error)
     }
   }
+}
+
+/** The protocol of the main port, and so the scheme of the node's id. */
+export function mainProtocol({ tlsOnly }: Settings): 'ws' | 'wss' {
+  return tlsOnly ? 'wss' : 'ws'
 }
 
 /** Own certificate and trusted authorities, where they are set. */

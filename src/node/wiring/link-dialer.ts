@@ -1,7 +1,12 @@
 /** Opens connections to other nodes: with the credentials and limits of the settings, and only to clusters that this node may dial. */
-import { isSameNodeUrl } from '../../base/index.ts'
+import { isEncryptedUrl, isSameNodeUrl } from '../../base/index.ts'
 import { type Catalog, type Dialing, dialUrlOf, type Hubs, type Peers } from '../../fabric/index.ts'
-import type { Connection, DialOptions, Network } from '../../transport/index.ts'
+import {
+  type Connection,
+  type DialOptions,
+  type Network,
+  TransportConnectionError,
+} from '../../transport/index.ts'
 import { givenName } from '../management/nodes/node-name.ts'
 import { tlsFiles } from '../sessions/listeners.ts'
 import { createDialLog } from './dial-log.ts'
@@ -60,14 +65,14 @@ export class LinkDialer {
 
   /** A connection for one frame or one look, which becomes no link. */
   dialOnce(url: string, connectTimeoutMs: number): Promise<Connection> {
-    return this.#network.dial(url, { ...this.#options, connectTimeoutMs })
+    return this.#dial(url, { ...this.#options, connectTimeoutMs })
   }
 
   /** A connection that is to become a link. */
   async dialLink(url: string, timeoutMs: number, signal: AbortSignal): Promise<Connection> {
     const connectTimeoutMs = Math.min(timeoutMs, this.#foreignTimeoutMs(url))
     try {
-      return await this.#network.dial(url, { ...this.#options, connectTimeoutMs, signal })
+      return await this.#dial(url, { ...this.#options, connectTimeoutMs, signal })
     } catch (error) {
       this.#recordFailure(url, error)
       throw error
@@ -92,7 +97,7 @@ export class LinkDialer {
       federationConfig.securityPolicy
     if (decision.allowed && (requireEncryptedConnections || requireMutualAuthentication)) {
       const url = this.urlOf(nodeId)
-      if (!/^(?:wss|tcps):/i.test(url))
+      if (!isEncryptedUrl(url))
         return refused(`cluster '${cluster}' is to be reached over TLS only, and ${url} has none`)
     }
     const isListed = decision.reason === 'cluster_listed'
@@ -104,6 +109,13 @@ export class LinkDialer {
     return isListed
       ? refused(`cluster '${cluster}' is admitted, but no bridge leads to it`)
       : decision
+  }
+
+  /** Addresses also come from gossip and registries, which the check of the settings cannot see. A plain dial would expose the node's token. */
+  #dial(url: string, options: DialOptions): Promise<Connection> {
+    if (!this.#host.settings.tlsOnly || isEncryptedUrl(url)) return this.#network.dial(url, options)
+    const message = `${url} has no TLS, and this node has tls_only: let the other node listen on wss, and advertise that address`
+    return Promise.reject(new TransportConnectionError(message))
   }
 
   /** The operator's limit on a dial to a foreign cluster, as far as it is known to lead to one. */
