@@ -41,7 +41,17 @@ export function startProgram(
   args: readonly string[] = [],
   env: Record<string, string> = {},
 ): Running {
-  const child = spawn(process.execPath, [file, ...args], {
+  return startCommand(process.execPath, [file, ...args], { env })
+}
+
+/** Any executable, not only Node.js. */
+export function startCommand(
+  command: string,
+  args: readonly string[],
+  { cwd, env }: { readonly cwd?: string; readonly env?: Record<string, string> } = {},
+): Running {
+  const child = spawn(command, args, {
+    cwd,
     env: { ...process.env, ...BLANKED, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
