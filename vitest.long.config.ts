@@ -10,6 +10,7 @@ export default defineConfig({
     execArgv: ['--max-old-space-size=8192', '--expose-gc'],
     testTimeout: 600_000,
     hookTimeout: 60_000,
+    expect: { poll: { timeout: 60_000 } },
     retry: 0,
     // Long tests measure and load the machine: side by side they would disturb each other.
     fileParallelism: false,

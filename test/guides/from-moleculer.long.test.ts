@@ -1,0 +1,64 @@
+import { type Context, ServiceBroker } from 'moleculer'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import {
+  expectSameOutput,
+  NODE_PORT,
+  REDIS_PORT,
+  startBridge,
+  startNode,
+  startRedis,
+} from './migration.ts'
+import { PageProject } from './page-project.ts'
+
+const project = await PageProject.open('docs/from-moleculer.md', [NODE_PORT, REDIS_PORT])
+await startRedis(project)
+const options = { host: '127.0.0.1', port: project.port(REDIS_PORT) }
+const broker = new ServiceBroker({ transporter: { type: 'Redis', options }, logger: false })
+const node = await startNode(project)
+
+afterAll(async () => {
+  await broker.stop()
+  await project.close()
+  await node.stop()
+})
+
+describe('coming from Moleculer', () => {
+  it('the program prints the same on both', () => expectSameOutput(project))
+})
+
+describe('the bridge to Moleculer', () => {
+  const atBroker: unknown[] = []
+  const atNode: unknown[] = []
+
+  beforeAll(async () => {
+    node.register('shop.price', ({ item }: { item: string }) => item.length * 25)
+    node.subscribe('orders.#', ({ payload }) => void atNode.push(payload))
+    broker.createService({
+      name: 'stock',
+      actions: { left: ({ params }: Context<{ item: string }>) => `12 of ${params.item}` },
+      events: { 'orders.**': ({ params }: Context) => void atBroker.push(params) },
+    })
+    await broker.start()
+    await startBridge(project)
+    await broker.waitForServices(['shop', 'bridge'])
+  })
+
+  it('passes calls in both directions, and their failures', async () => {
+    await expect.poll(() => node.call('stock.left', { item: 'fig' })).toBe('12 of fig')
+    await expect.poll(() => broker.call('shop.price', { item: 'fig' })).toBe(75)
+    await expect(broker.call('shop.price', {})).rejects.toThrow()
+  })
+
+  it('passes each event once in both directions', async () => {
+    const expected: unknown[] = []
+    // An echo would arrive before the next event that takes its way.
+    for (const round of [1, 2]) {
+      await broker.emit('orders.eu', { old: round })
+      expected.push({ old: round })
+      await expect.poll(() => atNode).toEqual(expected)
+      node.publish('orders.eu', { new: round })
+      expected.push({ new: round })
+      await expect.poll(() => atBroker).toEqual(expected)
+    }
+  })
+})

@@ -1,0 +1,98 @@
+/** The folder of a reader who follows a page: the package is installed, and each file that the page has saved is there. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { root } from '../../scripts/bootstrap.mjs'
+import { freePorts } from '../../src/testing/index.ts'
+import { type Running, startCommand } from '../support/run-mpreg.ts'
+
+interface Block {
+  readonly language: string
+  readonly text: string
+  /** From the sentence before the block, which ends in "as `NAME`:". */
+  readonly saved: string | undefined
+}
+
+export class PageProject {
+  readonly folder: string
+  readonly #base = mkdtempSync(path.join(tmpdir(), 'mpreg-page-'))
+  /** For each port that the page names, the free one that replaces it. */
+  readonly #ports: ReadonlyMap<number, number>
+  readonly #blocks: readonly Block[]
+  readonly #started: Running[] = []
+
+  /** @param ports those that the page names */
+  static async open(page: string, ports: readonly number[]): Promise<PageProject> {
+    const free = await freePorts(ports.length)
+    return new PageProject(page, new Map(ports.map((port, at) => [port, free[at] as number])))
+  }
+
+  private constructor(page: string, ports: ReadonlyMap<number, number>) {
+    this.#ports = ports
+    this.folder = path.join(this.#base, 'project')
+    const text = readFileSync(path.join(root, page), 'utf8')
+    this.#blocks = blocksOf(text.replace(/\b\d{4}\b/g, (port) => `${ports.get(+port) ?? port}`))
+    this.#install()
+    for (const { saved, text } of this.#blocks) {
+      if (saved !== undefined) writeFileSync(path.join(this.folder, saved), text)
+    }
+  }
+
+  /** The port that stands for one of the page. */
+  port(named: number): number {
+    const port = this.#ports.get(named)
+    if (port === undefined) throw new Error(`port ${named} was not given to PageProject.open`)
+    return port
+  }
+
+  /** The first block of a language that contains `words`. */
+  block(language: string, words = ''): string {
+    const found = this.#blocks.find((one) => one.language === language && one.text.includes(words))
+    if (found === undefined) throw new Error(`the page has no ${language} block with '${words}'`)
+    return found.text
+  }
+
+  start(command: string, ...args: readonly string[]): Running {
+    const folders = [path.dirname(process.execPath), path.join(root, 'bin'), process.env.PATH]
+    const env = { PATH: folders.join(path.delimiter) }
+    const running = startCommand(command, args, { cwd: this.folder, env })
+    this.#started.push(running)
+    return running
+  }
+
+  /** Runs a command to its end, and returns what it printed. @throws Error if it fails */
+  async run(command: string, ...args: readonly string[]): Promise<string> {
+    const { code, stderr, stdout } = await this.start(command, ...args).finished
+    if (code !== 0) throw new Error(`${command} ${args.join(' ')}: ${code}\n${stdout}${stderr}`)
+    return stdout
+  }
+
+  /** Runs a script of the shell, up to the first command that fails. */
+  shell(script: string): Promise<string> {
+    return this.run('sh', '-ec', script)
+  }
+
+  /** Ends all that was started here. */
+  async close(): Promise<void> {
+    for (const running of this.#started) running.process.kill('SIGKILL')
+    await Promise.all(this.#started.map(({ finished }) => finished))
+    rmSync(this.#base, { recursive: true, force: true })
+  }
+
+  /** Node.js finds the sources as `mpreg` in the project, and all other packages one folder further up. */
+  #install(): void {
+    const installed = path.join(this.folder, 'node_modules', 'mpreg')
+    mkdirSync(installed, { recursive: true })
+    symlinkSync(path.join(root, 'node_modules'), path.join(this.#base, 'node_modules'))
+    symlinkSync(path.join(root, 'src'), path.join(installed, 'src'))
+    const manifest = readFileSync(path.join(root, 'package.json'), 'utf8')
+    const ofSources = manifest.replace(/"\.\/dist\/([^"]+)\.js"/g, '"./src/$1.ts"')
+    writeFileSync(path.join(installed, 'package.json'), ofSources)
+    writeFileSync(path.join(this.folder, 'package.json'), '{ "type": "module" }')
+  }
+}
+
+function blocksOf(page: string): Block[] {
+  const blocks = page.matchAll(/(?:as\s`([\w.-]+)`:\n\n)?^```(\w+)\n(.*?)^```$/gms)
+  return [...blocks].map(([, saved, language = '', text = '']) => ({ language, text, saved }))
+}
