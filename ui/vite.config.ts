@@ -14,6 +14,8 @@ export default defineConfig({
     modulePreload: { polyfill: false },
   },
   worker: { format: 'es' },
+  // A program may serve the page below a path of its own. The node then changes index.html only.
+  experimental: { renderBuiltUrl: (_file, { hostType }) => ({ relative: hostType !== 'html' }) },
   // While the page is worked on, a running node answers it.
   server: {
     proxy: {

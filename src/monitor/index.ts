@@ -10,6 +10,7 @@ export { isLoopback, LOCAL_ACTOR } from './access.ts'
 export { createAlertBackends } from './channels/index.ts'
 export { RequestRefusal } from './errors.ts'
 export type { FindHolder, FoundHolder, ShownCredentials } from './holders.ts'
+export { type MountedDashboard, type MountPlace, mountDashboard } from './management/mounted.ts'
 export { systemRowKey } from './management/routes/catalog.ts'
 export type {
   Acknowledging,

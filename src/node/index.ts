@@ -2,7 +2,8 @@
  * node: settings in, a running node out. The only room that knows all others and wires them together; nothing below it knows it.
  *
  * Start at lifecycle/running-node.ts. Folders: `lifecycle` creates, starts, drains and stops a node; `wiring` connects its parts; `sessions` serves what comes in;
- * `placement` connects calls to the nodes that can run them; `program` has the senders and consumers of the node's own program.
+ * `placement` connects calls to the nodes that can run them; `program` has the senders and consumers of the node's own program;
+ * `web` serves on the port of a web server of the program.
  */
 
 export * from '../settings/index.ts'
@@ -17,9 +18,11 @@ export type { NodeSnapshot } from './lifecycle/node-snapshot.ts'
 export { loadMonitoring } from './monitoring/load.ts'
 export type { WorkerFunction } from './placement/worker-pool.ts'
 export type { Machine } from './process/machine.ts'
+export type { StopOptions, StopStep } from './process/stop-on-signals.ts'
 export type { NodeQueues } from './program/program-queues.ts'
 export { SubscriptionError } from './sessions/in-process-subscriptions.ts'
 export type { PublishMiddleware } from './sessions/publish-middleware.ts'
 export { TokenKeys } from './tokens/token-keys.ts'
+export type { Attachment, AttachOptions, GatewayOptions } from './web/attach-api.ts'
 export { loadSystems } from './wiring/declarations.ts'
 export type { RouteTrace } from './wiring/routing.ts'

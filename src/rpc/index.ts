@@ -47,3 +47,4 @@ export {
 } from './functions/registry.ts'
 export * from './functions/sharing.ts'
 export { type RpcSpec, type RpcSummary, summaryOf } from './functions/spec.ts'
+export { schemaOfType } from './functions/type-schema.ts'

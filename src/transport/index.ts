@@ -22,6 +22,7 @@ export {
   MESSAGE_BYTES_MAX,
   PING_INTERVAL_MS,
   PONG_TIMEOUT_MS,
+  SHUTDOWN_REASON,
   TOO_LATE_REASON,
 } from './constants.ts'
 export type { TransportCounters } from './context.ts'
@@ -50,6 +51,7 @@ export {
   createAccess,
   originAllowed,
   REFUSED_CREDENTIAL,
+  refusalResponse,
 } from './security/access.ts'
 export { type HttpsTls, loadHttpsTls } from './security/https-tls.ts'
 export * from './security/own-certificate.ts'
@@ -63,3 +65,4 @@ export * from './toolkit/port-allocator.ts'
 export * from './toolkit/protocols.ts'
 export * from './transport.ts'
 export * from './url.ts'
+export type { Upgrades } from './websocket/websocket.ts'

@@ -84,7 +84,8 @@ function bind(server: Server, options: ListenOptions): Promise<void> {
 
 /** The connections of one listener. */
 export class AcceptedConnections {
-  readonly #open = new Set<Connection>()
+  /** By their ids. */
+  readonly #open = new Map<string, Connection>()
   #total = 0
   #closing = false
   #whenEmpty: (() => void) | undefined
@@ -97,29 +98,39 @@ export class AcceptedConnections {
     return this.#total
   }
 
-  /** True once {@link closeAll} has been called: no more connections are accepted. */
+  /** True once {@link refuseMore} has been called: no more connections are accepted. */
   get isClosing(): boolean {
     return this.#closing
   }
 
+  has(connectionId: string): boolean {
+    return this.#open.has(connectionId)
+  }
+
   add(connection: Connection): void {
-    this.#open.add(connection)
+    this.#open.set(connection.id, connection)
     this.#total++
   }
 
   readonly onClosed = (connection: Connection): void => {
-    this.#open.delete(connection)
+    this.#open.delete(connection.id)
     if (this.#open.size === 0) this.#whenEmpty?.()
+  }
+
+  /** Resolves when the last connection is gone. */
+  refuseMore(): Promise<void> {
+    this.#closing = true
+    if (this.#open.size === 0) return Promise.resolve()
+    return new Promise<void>((resolve) => {
+      this.#whenEmpty = resolve
+    })
   }
 
   /** Closes every connection and resolves when the last is gone. */
   closeAll(): Promise<void> {
-    this.#closing = true
-    if (this.#open.size === 0) return Promise.resolve()
-    const empty = new Promise<void>((resolve) => {
-      this.#whenEmpty = resolve
-    })
-    for (const connection of this.#open) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
+    const empty = this.refuseMore()
+    for (const connection of this.#open.values())
+      connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
     return empty
   }
 }

@@ -14,7 +14,13 @@ import type {
   Network,
 } from './transport.ts'
 import { parseDialUrl } from './url.ts'
-import { dialWebSocket, listenWebSocket } from './websocket/websocket.ts'
+import {
+  acceptUpgrades,
+  dialWebSocket,
+  listenWebSocket,
+  type UpgradeOptions,
+  type Upgrades,
+} from './websocket/websocket.ts'
 
 export interface NetworkSnapshot extends Readonly<TransportCounters> {
   readonly listeners: readonly {
@@ -29,6 +35,8 @@ export interface NetworkSnapshot extends Readonly<TransportCounters> {
 }
 
 export interface SocketNetwork extends Network {
+  /** Accepts WebSockets on an HTTP server that the caller runs. @internal */
+  upgrades(options: UpgradeOptions, accept: (connection: Connection) => void): Upgrades
   snapshot(): NetworkSnapshot
 }
 
@@ -63,6 +71,8 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
       }
       return listener
     },
+
+    upgrades: (upgradeOptions, accept) => acceptUpgrades(context, upgradeOptions, accept),
 
     async dial(url: string, dialOptions: DialOptions = {}): Promise<Connection> {
       const target = parseDialUrl(url)

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { afterEach, describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
+import { afterEach, describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import {
   createNode,
   createNodeFromFile,
@@ -104,19 +104,6 @@ describe('embedding', () => {
     const node = await start({ onPortAssigned: (port) => void told.push(port) })
     expect(node.url).toBe(`ws://127.0.0.1:${told[0]}`)
     expect(node.endpoints).toEqual([node.url])
-  })
-
-  it('stops on a signal, and leaves the next one to the process', async () => {
-    const node = await start()
-    const stop = vi.spyOn(node, 'stop')
-    const before = process.listenerCount('SIGTERM')
-    node.stopOnSignals()
-    process.listeners('SIGTERM').at(-1)?.('SIGTERM')
-    expect(stop).toHaveBeenCalledOnce()
-    expect([process.listenerCount('SIGTERM'), process.listenerCount('SIGINT')]).toEqual([
-      before,
-      before,
-    ])
   })
 
   it('listens on further addresses', async () => {

@@ -3,6 +3,7 @@
  * browser's back and forward restore it, the scroll position included.
  */
 import { signal } from '@preact/signals'
+import { PREFIX } from './prefix.ts'
 
 export interface Place {
   /** Below `/ui`, decoded: `['queues', 'eu-pay', 'invoices']`. Empty: the overview. */
@@ -10,7 +11,7 @@ export interface Place {
   readonly query: URLSearchParams
 }
 
-const ROOT = '/ui'
+const ROOT = `${PREFIX}/ui`
 /** Parameters that stay when the page changes. */
 const KEPT = ['range', 'since', 'until', 'theme', 'wall']
 /** Pages may need a moment to be as long as they were. */

@@ -22,6 +22,7 @@ import { News } from './parts/news.tsx'
 import { Outcome } from './parts/outcome.tsx'
 import { pointing } from './parts/still.ts'
 import { isNarrow } from './parts/width.ts'
+import { PREFIX } from './prefix.ts'
 import { RANGES, rangeName, rangeTitle } from './range.ts'
 import { openSearch } from './search.tsx'
 import { capitalized, clock, duration, named, whole } from './words.ts'
@@ -297,7 +298,9 @@ function Stale() {
       {others.map((other, i) => (
         <span key={other.url}>
           {i > 0 && ', '}
-          <a href={`${other.url.replace(/\/$/, '')}${location.pathname}${location.search}`}>
+          <a
+            href={`${other.url.replace(/\/$/, '')}${location.pathname.slice(PREFIX.length)}${location.search}`}
+          >
             <bdi>{named(other.name)}</bdi>
           </a>
         </span>

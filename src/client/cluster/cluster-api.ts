@@ -40,7 +40,7 @@ type NodeOptions = Pick<
 >
 
 export interface ClusterClientOptions extends NodeOptions {
-  /** URLs of the nodes to start with, and to return to when no other is left. */
+  /** URLs of the nodes to start with, and to return to when no other is left. Through web servers (`node.attach`) the client uses no others. */
   readonly seeds: string | readonly string[]
   /** How often the client asks for the nodes and their load. Default 5 000. */
   readonly refreshIntervalMs?: number

@@ -25,6 +25,11 @@ export function endpointsIn(map: unknown): ClusterEndpoint[] {
   return [...endpoints.values()]
 }
 
+/** A node answers so through a web server: the client can not reach the nodes by their own addresses. */
+export function isSeedsOnly(map: unknown): boolean {
+  return asObject(map).seeds_only === true
+}
+
 function endpointsOf(node: Readonly<Record<string, unknown>>): ClusterEndpoint[] {
   const { node_id: nodeId, cluster_id: clusterId, region } = node
   if (typeof nodeId !== 'string' || nodeId === '') return []

@@ -44,7 +44,7 @@ import type {
 } from './cluster-api.ts'
 import { type Candidate, ClusterEndpoints } from './cluster-endpoints.ts'
 import { type ClusterLinks, createClusterLinks } from './cluster-links.ts'
-import { clustersIn, endpointsIn } from './cluster-map.ts'
+import { clustersIn, endpointsIn, isSeedsOnly } from './cluster-map.ts'
 import { ClusterTopics } from './cluster-topics.ts'
 
 const REFRESH_INTERVAL_MS = 5_000
@@ -349,8 +349,10 @@ class ClusterNodesClient extends ClientBase {
 
   async #readMap(): Promise<void> {
     try {
-      const endpoints = endpointsIn(await this.#query('cluster_map'))
-      if (endpoints.length === 0) throw new InvalidAnswerError('the cluster map names no nodes')
+      const map = await this.#query('cluster_map')
+      const endpoints = endpointsIn(map)
+      if (endpoints.length === 0 && !isSeedsOnly(map))
+        throw new InvalidAnswerError('the cluster map names no nodes')
       this.#endpoints.learn(endpoints)
       this.#mapRefreshes++
       if (this.#log.debugOn) this.#log.debug(`cluster map read nodes=${endpoints.length}`)

@@ -255,8 +255,8 @@ function shownType(what: unknown): string {
 }
 
 /** The credential of a connection, in words. */
-function shownBy({ identity: { method, name } }: Connection): string {
-  if (name === undefined) return 'the connection of a tenant'
+function shownBy({ identity: { method, name, role } }: Connection): string {
+  if (name === undefined) return role === 'client' ? 'this port' : 'the connection of a tenant'
   if (method === 'api-key') return `the API key '${name}'`
   return `${method === 'client-cert' ? 'the certificate' : 'the token'} '${name}'`
 }

@@ -52,7 +52,8 @@ const HASHED = 'assets/'
 const INDEX = 'index.html'
 const compress = promisify(gzip)
 
-export function servePage(app: FastifyInstance, folder: PageFolder): void {
+/** @param prefix precedes `/ui` and `/mgmt` in the addresses of a browser */
+export function servePage(app: FastifyInstance, folder: PageFolder, prefix = ''): void {
   /** Of the hashed ones: others are read anew each time. */
   const known = new Map<string, Promise<PageFile | undefined>>()
 
@@ -71,10 +72,10 @@ export function servePage(app: FastifyInstance, folder: PageFolder): void {
       known.set(at, reading)
       return { name, file }
     }
-    const file = name === '' ? undefined : await read(path.join(place, name))
+    const file = name === '' || name === INDEX ? undefined : await read(path.join(place, name))
     if (file !== undefined) return { name, file }
     // Each view of the page is an address of its own.
-    const index = await read(path.join(place, INDEX))
+    const index = await read(path.join(place, INDEX), prefix)
     return index && { name: INDEX, file: index }
   }
 
@@ -100,14 +101,18 @@ export function servePage(app: FastifyInstance, folder: PageFolder): void {
       : reply.send(file.plain)
   }
 
-  app.get('/ui', (_request, reply) => reply.redirect('/ui/'))
+  app.get('/ui', (_request, reply) => reply.redirect(`${prefix}/ui/`))
   app.get('/ui/*', serve)
 }
 
 /** Below the folder, and none of the hidden ones. */
 const FILE_NAME = /^(?:[\w-][\w.-]*\/)*[\w-][\w.-]*$/
 
-async function read(file: string): Promise<PageFile | undefined> {
+/** The start of an address in index.html. Scripts and styles find the other files from their own place. */
+const ADDRESS = /="(?=\/(?:ui|mgmt)\/)/g
+
+/** @param prefix is put before each {@link ADDRESS} */
+async function read(file: string, prefix = ''): Promise<PageFile | undefined> {
   let plain: Buffer
   try {
     plain = await readFile(file)
@@ -116,6 +121,7 @@ async function read(file: string): Promise<PageFile | undefined> {
       return undefined
     throw error
   }
+  if (prefix !== '') plain = Buffer.from(plain.toString().replace(ADDRESS, `="${prefix}`))
   return {
     plain,
     compressed: await compress(plain),

@@ -12,6 +12,8 @@ export interface ManagementContext {
   readonly actors: Actors
   /** `mgmt_enabled` */
   readonly changesEnabled: boolean
+  /** The path that precedes `/mgmt` and `/ui` in the addresses of a browser. */
+  readonly prefix: string
   identity(): NodeIdentity
   /** The OpenAPI document as JSON text. */
   openapi(): Promise<string>

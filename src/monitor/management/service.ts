@@ -81,7 +81,7 @@ export function serveManagement(app: FastifyInstance, options: ManagementOptions
   service.addHooks(app)
   service.addRoutes(app)
   service.addOtherPaths(app)
-  servePage(app, options.pageFolder)
+  servePage(app, options.pageFolder, options.prefix)
 }
 
 class ManagementService {
@@ -117,6 +117,7 @@ class ManagementService {
       views,
       actors: this.#actors,
       changesEnabled,
+      prefix: options.prefix ?? '',
       identity: options.identity,
       openapi: () => this.#document(),
     }
@@ -213,8 +214,9 @@ class ManagementService {
   }
 
   #document(): Promise<string> {
+    const root = (this.#options.prefix ?? '') + MANAGEMENT_ROOT
     this.#openapi ??= openapiText(
-      [...this.#routes, EVENTS].map((route) => ({ ...route, path: MANAGEMENT_ROOT + route.path })),
+      [...this.#routes, EVENTS].map((route) => ({ ...route, path: root + route.path })),
       this.#options.identity().version,
       'MPREG management',
     )
@@ -318,7 +320,8 @@ const EVENTS = {
 
 function credentialsOf({
   headers,
-  ip,
+  // A Unix socket has none.
+  ip = '',
   method,
   query,
 }: FastifyRequest): Omit<Credentials, 'holder'> {

@@ -12,6 +12,8 @@ export interface SessionDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   /** That the service listens on. Browsers send cookies to all ports of a host, so each node has a name of its own for its. */
   port(): number
+  /** The path that precedes `/mgmt` and `/ui` in the addresses of a browser. Default: none. */
+  readonly prefix?: string
   /** `mgmt_allow_insecure`: browsers elsewhere get a cookie over plain HTTP too. */
   readonly allowInsecure: boolean
 }
@@ -22,12 +24,12 @@ const LIFE_SECONDS = 12 * 3_600
 const SESSIONS_MAX = 1_000
 const SECRET_BYTES = 24
 
-export function createSessions({ allowInsecure, clock, port }: SessionDeps) {
+export function createSessions({ allowInsecure, clock, port, prefix = '' }: SessionDeps) {
   /** By the secret in the cookie, the oldest first. */
   const sessions = new Map<string, { readonly actor: Actor; readonly untilMs: number }>()
   const cookieName = () => `mpreg_session_${port()}`
   const cookieOf = (secret: string, seconds: number) =>
-    `${cookieName()}=${secret}; Path=/mgmt; HttpOnly; SameSite=Strict; Max-Age=${seconds}`
+    `${cookieName()}=${secret}; Path=${prefix}/mgmt; HttpOnly; SameSite=Strict; Max-Age=${seconds}`
 
   function shown({ cookie = '' }: Pick<Credentials, 'cookie'>): string | undefined {
     const start = `${cookieName()}=`

@@ -1,4 +1,6 @@
 /** The API of a node in this process, and what it needs from its environment. */
+
+import type { Server } from 'node:net'
 import type { Env, Presence } from '../../base/index.ts'
 import type { Client } from '../../client/for-nodes.ts'
 import type { ListedPeer } from '../../fabric/index.ts'
@@ -17,9 +19,11 @@ import type { NodeFacts } from '../diagnosis/node-facts.ts'
 import type { WorkerFunction } from '../placement/worker-pool.ts'
 import type { OwnSubscribeOptions } from '../presence/program-presence.ts'
 import type { Machine } from '../process/machine.ts'
+import type { StopOptions } from '../process/stop-on-signals.ts'
 import type { CallOptions } from '../sessions/in-process-calls.ts'
 import type { OwnMessage } from '../sessions/in-process-subscriptions.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
+import type { Attachment, AttachOptions } from '../web/attach-api.ts'
 import type { PeerExplanation } from '../wiring/fabric.ts'
 import type { RouteTrace } from '../wiring/routing.ts'
 import type { NodeSnapshot } from './node-snapshot.ts'
@@ -142,8 +146,20 @@ export interface Node extends NamedSystems, Presence {
   sayGoodbye(reason: GoodbyeReason): Promise<void>
   /** Listens. @throws TransportError and others, with one line that says what to change */
   start(): Promise<void>
-  /** Stops the node when the process gets SIGINT (Ctrl-C) or SIGTERM. The second signal ends the process at once. */
+  /**
+   * Serves clients on the port of a web server, and on request the dashboard and an HTTP gateway. The server keeps all other paths. Either may
+   * start first: until the node runs, its paths answer 503.
+   * @param server of `node:http` or `node:https`: what `app.listen()` of Express and `serve()` of Hono return. For Fastify use `mpreg/fastify`
+   * @throws InvalidOptionError
+   */
+  attach(server: Server, options?: AttachOptions): Attachment
+  /**
+   * Ends the program on SIGINT (Ctrl-C) or SIGTERM: first the attached web servers, then the node with its consumers, then the process. A second signal ends the
+   * process at once.
+   */
   stopOnSignals(): void
+  /** The same, with the other parts of the program in their order. @throws InvalidOptionError */
+  stopOnSignals(options: StopOptions): void
   /** Waits for the handlers of its consumers, stops accepting, lets running requests finish for half a second, closes every connection. Idempotent. */
   stop(): Promise<void>
 }

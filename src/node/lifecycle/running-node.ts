@@ -1,4 +1,5 @@
 /** A node: its life cycle, and what it offers to programs. Its parts are made in wiring/node-host.ts and, once its id is known, in wiring/running-fabric.ts. */
+import type { Server } from 'node:net'
 import { hostname } from 'node:os'
 import {
   type Env,
@@ -55,7 +56,7 @@ import { createSelfExamination, type SelfExamination } from '../problems/self-ex
 import { cpuWaitMs } from '../process/cpu-wait.ts'
 import { openDescriptors } from '../process/descriptors.ts'
 import { SOFTWARE_VERSION } from '../process/software-version.ts'
-import { stopOnSignals } from '../process/stop-on-signals.ts'
+import { ProgramStop, type StopOptions } from '../process/stop-on-signals.ts'
 import { supervisorOf } from '../process/supervisor.ts'
 import { createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
@@ -70,6 +71,8 @@ import { tokensSystem } from '../tokens/system.ts'
 import { signedTokenReader } from '../tokens/token-connections.ts'
 import { tokenHolders } from '../tokens/token-holders.ts'
 import { createNodeTracing, type NodeTracing } from '../tracing/node-tracing.ts'
+import type { Attachment, AttachOptions } from '../web/attach-api.ts'
+import { WebServers } from '../web/web-servers.ts'
 import { builtins } from '../wiring/builtins.ts'
 import type { PeerExplanation } from '../wiring/fabric.ts'
 import { type HostDeps, NodeHost } from '../wiring/node-host.ts'
@@ -103,6 +106,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly #host: NodeHost
   readonly #tokens: NodeTokens
   readonly #listeners: Listeners
+  readonly #web: WebServers
   readonly #workers: WorkerPool
   readonly #ownCalls: OwnCall
   /** Sends and consumes for the program. */
@@ -119,6 +123,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #state: 'created' | 'starting' | 'running' | 'stopping' | 'stopped' = 'created'
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
+  /** Undefined: signals are left to the program. */
+  #programStop: ProgramStop | undefined
 
   constructor(init: NodeInit) {
     const { env, log, settings } = init
@@ -141,6 +147,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       onRefused: createConnectionLog(env, host.refusals),
       readSigned: signedTokenReader(settings, this.#tokens, isCredentialRequired(settings)),
     })
+    this.#web = new WebServers(host, this.#network)
     this.#workers = createWorkerPool({
       threadsMax: settings.rpcWorkerThreadsMax,
       queueMax: WORKER_QUEUE_MAX,
@@ -153,6 +160,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const own = builtins(
       () => this.#running().fabric.peers.views,
       () => this.#monitoringUrl,
+      (connectionId) => this.#web.has(connectionId),
     )
     const authorize = forNodes(
       (connectionId) => this.#fabric?.remote.links.isConnected(connectionId) === true,
@@ -335,7 +343,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       node_id: this.url,
       instance_id: this.instanceId,
       uptime_seconds: this.#uptimeSeconds(),
-      connections_total: this.#listeners.connectionsTotal,
+      connections_total: this.#listeners.connectionsTotal + this.#web.connectionsTotal,
       workers: this.#workers.snapshot(),
       tracing: this.#tracing.snapshot(),
       ...partsSnapshot(this.#host, this.#fabric),
@@ -410,6 +418,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       await this.#startMonitoring(running)
       this.#startedMs = this.#env.clock.monotonic()
       this.#state = 'running'
+      this.#web.open(running, this.#listeners, this.#monitoring?.server)
       if (isWildcardHost(this.settings.host) && this.settings.advertisedUrls.length === 0) {
         log.warn(
           `host ${this.settings.host} is a wildcard; the node goes by the machine's name, ${this.url}. Set advertised_urls if others can not reach that`,
@@ -447,8 +456,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         drain: this.#host.drain,
         supervisor:
           this.#init.network === undefined ? supervisorOf(this.settings.supervised) : undefined,
-        end: () => endForRestart(() => this.stop()),
-        isStopping: () => this.#stopping !== undefined,
+        end: () => endForRestart(() => this.#programStop?.ended ?? this.stop()),
+        isStopping: () => (this.#stopping ?? this.#programStop?.ended) !== undefined,
       }),
       isRunning: () => this.#state === 'running',
       monitoringUrl: () => this.#monitoringUrl,
@@ -479,8 +488,13 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#stopping
   }
 
-  stopOnSignals(): void {
-    stopOnSignals(this)
+  attach(server: Server, options: AttachOptions = {}): Attachment {
+    return this.#web.attach(server, options)
+  }
+
+  stopOnSignals(options: StopOptions = {}): void {
+    this.#programStop ??= new ProgramStop(this, this.#web, this.#env.log.scope('server'))
+    this.#programStop.add(options)
   }
 
   async #shutDown(): Promise<void> {
@@ -491,6 +505,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { drainSeconds } = this.settings
     const hasConsumers = this.#client.consumers.length > 0
     const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
+    if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
     // A node that restarts has done so. The last node of its cluster goes on serving: nobody would take over.
     const isLeft = this.#host.drain.hasLeftService
     if (
@@ -521,6 +536,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   /** Gives back everything a start took. */
   async #release(): Promise<void> {
     this.#client.close()
+    await this.#web.close()
     await this.#monitoring?.stop()
     await this.#host.systems.stop()
     this.#fabric?.stop()

@@ -9,6 +9,9 @@ import {
   type ManagementViews,
   type MonitorService,
   type MonitorViews,
+  type MountedDashboard,
+  type MountPlace,
+  mountDashboard,
 } from '../../monitor/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { clientCertificateName, isWildcardHost, loadHttpsTls } from '../../transport/index.ts'
@@ -43,6 +46,22 @@ export function createMonitoringServer(
       if (service === undefined) return null
       const reachable = isWildcardHost(host) ? new URL(nodeId).hostname : hostForUrl(host)
       return `${settings.monitoringTls ? 'https' : 'http'}://${reachable}:${service.port}`
+    },
+
+    /** The dashboard and its API once more, for a web server of the program. */
+    mount(place: MountPlace): Promise<MountedDashboard> {
+      return mountDashboard(place, {
+        env,
+        views: management,
+        pageFolder,
+        identity: views().identity,
+        token: settings.monitoringToken,
+        readToken: settings.monitoringReadToken,
+        findHolder,
+        allowedOrigins: settings.allowedOrigins,
+        changesEnabled: settings.mgmtEnabled,
+        allowInsecure: settings.mgmtAllowInsecure,
+      })
     },
 
     /** @throws MonitorListenError */

@@ -110,6 +110,11 @@ export class NodeMonitoring {
     return this.#server?.url ?? null
   }
 
+  /** Undefined on a modelled machine. */
+  get server(): Pick<MonitoringServer, 'mount'> | undefined {
+    return this.#server
+  }
+
   /** @throws MonitorListenError */
   async start(): Promise<void> {
     const { env, storage } = this.#running.host

@@ -68,9 +68,14 @@ export class Listeners {
       : [{ file: certificate.file, expires_at: certificate.endsAt }]
   }
 
+  /** Checks origins, tokens and keys on the main port; undefined while that is closed. */
+  get access(): Access | undefined {
+    return this.#policies[0]
+  }
+
   /** Whose fixed token or key is shown; undefined: none that a client could show here. */
   holderOf(headers: Readonly<Record<string, string>>): RemoteIdentity | undefined {
-    return this.#policies[0]?.holderOf(headers)
+    return this.access?.holderOf(headers)
   }
 
   /** Connections accepted since the start. */
@@ -95,16 +100,7 @@ export class Listeners {
     if (certFile !== undefined) this.#certificate = new OwnCertificate(env, { ...files, certFile })
     const plain = this.#createAccess(false)
     const secure = settings.tlsRequireClientCert ? this.#createAccess(true) : plain
-    const shared = {
-      kind: 'client' as const,
-      connectionsMax: settings.connectionsMax,
-      limits: {
-        messageBytesMax: Math.max(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
-        receivedBytesMax: settings.clientMessageBytesMax,
-        streamBytesMax: settings.streamBytesMax,
-        sendBufferBytesMax: settings.sendBufferBytesMax,
-      },
-    }
+    const shared = connectionLimits(settings)
     const tls = { verify: settings.tlsRequireClientCert, ...files }
     const main = { protocol: mainProtocol(settings), host: settings.host, port: this.#port }
     for (const target of [main, ...settings.listen.map(listenTarget)]) {
@@ -182,6 +178,22 @@ export class Listeners {
 /** The protocol of the main port, and so the scheme of the node's id. */
 export function mainProtocol({ tlsOnly }: Settings): 'ws' | 'wss' {
   return tlsOnly ? 'wss' : 'ws'
+}
+
+/** The limits of every connection that a node accepts. */
+export function connectionLimits(
+  settings: Settings,
+): Pick<ListenOptions, 'connectionsMax' | 'kind' | 'limits'> {
+  return {
+    kind: 'client',
+    connectionsMax: settings.connectionsMax,
+    limits: {
+      messageBytesMax: Math.max(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
+      receivedBytesMax: settings.clientMessageBytesMax,
+      streamBytesMax: settings.streamBytesMax,
+      sendBufferBytesMax: settings.sendBufferBytesMax,
+    },
+  }
 }
 
 /** Own certificate and trusted authorities, where they are set. */

@@ -298,10 +298,20 @@ function onClose(this: WebSocket, code: number, reason: Buffer): void {
   ;(this as OwnedWebSocket).connection?.socketClosed(code, reason.toString())
 }
 
+/** The options of a listener, without those of the server that listens. */
+export type UpgradeOptions = Omit<ListenOptions, 'host' | 'port' | 'tls'>
+
+/** Makes connections of the upgrade requests of an HTTP server. */
+export interface Upgrades {
+  readonly connections: AcceptedConnections
+  /** Takes the arguments of the server's `upgrade` event, and answers with a connection or a refusal. */
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
+}
+
 /** The options of a listener that each of its connections gets. */
 interface Accepting {
   readonly context: TransportContext
-  readonly options: ListenOptions
+  readonly options: UpgradeOptions
   readonly protocol: 'ws' | 'wss'
   readonly limits: Limits
   readonly connections: AcceptedConnections
@@ -314,9 +324,27 @@ export async function listenWebSocket(
   accept: (connection: Connection) => void,
 ): Promise<Listener> {
   const protocol = options.protocol === 'wss' ? 'wss' : 'ws'
+  const server = await createServer(protocol, options)
+  const upgrades = acceptUpgrades(context, options, accept)
+  server.on('upgrade', upgrades.upgrade)
+  server.on('clientError', (_error: Error, socket: Duplex) => {
+    if (socket.writable)
+      socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n', () => socket.destroy())
+    else socket.destroy()
+  })
+  return startListener(context, server, { ...options, protocol }, upgrades.connections, () =>
+    server.closeAllConnections(),
+  )
+}
+
+export function acceptUpgrades(
+  context: TransportContext,
+  options: UpgradeOptions,
+  accept: (connection: Connection) => void,
+): Upgrades {
+  const protocol = options.protocol === 'wss' ? 'wss' : 'ws'
   const limits: Limits = { ...context.limits, ...options.limits }
   const connections = new AcceptedConnections()
-  const server = await createServer(protocol, options)
   const serverOptions: ServerOptions<typeof OwnedWebSocket> & WithCloseTimeout = {
     noServer: true,
     perMessageDeflate: false,
@@ -330,17 +358,11 @@ export async function listenWebSocket(
   }
   const sockets = new WebSocketServer(serverOptions)
   const accepting = { context, options, protocol, limits, connections, accept } as const
-  server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) =>
-    upgrade(accepting, sockets, request, socket as Socket, head),
-  )
-  server.on('clientError', (_error: Error, socket: Duplex) => {
-    if (socket.writable)
-      socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n', () => socket.destroy())
-    else socket.destroy()
-  })
-  return startListener(context, server, { ...options, protocol }, connections, () =>
-    server.closeAllConnections(),
-  )
+  return {
+    connections,
+    upgrade: (request, socket, head) =>
+      upgrade(accepting, sockets, request, socket as Socket, head),
+  }
 }
 
 async function createServer(protocol: 'ws' | 'wss', { tls }: ListenOptions): Promise<Server> {

@@ -4,8 +4,9 @@ import type {
   ManagementError,
   ManagementPath,
 } from '../../../src/wire/monitoring/management-answers.ts'
+import { PREFIX } from '../prefix.ts'
 
-const ROOT = '/mgmt/v1'
+export const API_ROOT = `${PREFIX}/mgmt/v1`
 /** A node that is stopped still accepts connections. */
 const PATIENCE_MS = 10_000
 
@@ -80,7 +81,8 @@ async function send(
 ): Promise<unknown> {
   const { headers, parts = {}, patienceMs = PATIENCE_MS, query = {}, signal } = question
   const url = new URL(
-    ROOT + path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(parts[name] ?? '')),
+    API_ROOT +
+      path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(parts[name] ?? '')),
     location.origin,
   )
   for (const [name, value] of Object.entries(query))

@@ -10,7 +10,7 @@ import type {
   ManagementEventType,
 } from '../../../src/wire/monitoring/management-events.ts'
 import { actionsDone, readActions } from './actions.ts'
-import { ask, Refusal, rememberCsrf } from './api.ts'
+import { API_ROOT, ask, Refusal, rememberCsrf } from './api.ts'
 import {
   clusters,
   edges,
@@ -150,7 +150,7 @@ async function readSummary(): Promise<void> {
 
 function openStream(): void {
   const query = lastEventId === '' ? '' : `?last_event_id=${encodeURIComponent(lastEventId)}`
-  const opened = new EventSource(`/mgmt/v1/events${query}`)
+  const opened = new EventSource(`${API_ROOT}/events${query}`)
   stream = opened
   for (const type of TYPES) {
     opened.addEventListener(type, ({ data, lastEventId: id }: MessageEvent<string>) => {

@@ -6,16 +6,20 @@ import type { Actor } from '../actor.ts'
 import type { ManagementContext, ManagementRoute } from '../route.ts'
 
 const HTML_TYPE = 'text/html; charset=utf-8'
-const PAGE = '/ui/'
-const ENTERED = `<!doctype html><meta http-equiv="refresh" content="0; url=${PAGE}"><title>MPREG</title><a href="${PAGE}">Dashboard</a>`
-const USED = `<!doctype html><title>MPREG</title><p>This address has been used, or is older than a minute. Run <code>mpreg dashboard</code> again, or <a href="${PAGE}">sign in with the token</a>.`
+const enteredHtml = (page: string): string =>
+  `<!doctype html><meta http-equiv="refresh" content="0; url=${page}"><title>MPREG</title><a href="${page}">Dashboard</a>`
+const usedHtml = (page: string): string =>
+  `<!doctype html><title>MPREG</title><p>This address has been used, or is older than a minute. Run <code>mpreg dashboard</code> again, or <a href="${page}">sign in with the token</a>.`
 
 export function sessionRoutes({
   actors,
   changesEnabled,
   identity,
+  prefix,
   views,
 }: ManagementContext): ManagementRoute[] {
+  const page = `${prefix}/ui/`
+
   function whoami({ csrfToken, name, permissions, role }: Actor): Whoami {
     const { cluster_id, name: nodeName, node_id, version } = identity()
     return {
@@ -76,9 +80,9 @@ export function sessionRoutes({
       permission: null,
       reply(request) {
         const entered = actors.enter(queryText(request, 'code') ?? '', request.credentials)
-        if (entered === undefined) return new TextAnswer(401, HTML_TYPE, USED)
+        if (entered === undefined) return new TextAnswer(401, HTML_TYPE, usedHtml(page))
         request.setCookie(entered.cookie)
-        return new TextAnswer(200, HTML_TYPE, ENTERED)
+        return new TextAnswer(200, HTML_TYPE, enteredHtml(page))
       },
     },
     {

@@ -1,0 +1,63 @@
+/**
+ * The dashboard and its API below a path of another web server.
+ *
+ * That server is public, and behind a proxy every visitor seems to be on this machine. So every request needs a token or a session here, whatever
+ * `monitoring_local_access` and `monitoring_require_token` say.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createAccess } from '../access.ts'
+import { RequestHolders } from '../holders.ts'
+import { refuseEarly } from '../http.ts'
+import { createWebServer } from '../web-server.ts'
+import { type ManagementOptions, serveManagement } from './service.ts'
+
+export interface MountPlace {
+  /** Such as `/admin`. */
+  readonly prefix: string
+  /** Of the web server; 0: it has none. */
+  readonly port: number
+  /** No network can read the requests: they come by TLS or by a Unix socket. */
+  readonly isSecure: boolean
+}
+
+export interface MountedDashboard {
+  /** Answers a request whose path begins with the prefix. */
+  handle(request: IncomingMessage, response: ServerResponse): void
+  /** Ends the streams of events. */
+  close(): Promise<void>
+}
+
+type MountOptions = Omit<
+  ManagementOptions,
+  'holders' | 'host' | 'localAccess' | 'port' | 'prefix' | 'requests' | 'tokenRequired'
+>
+
+const PUBLIC = { host: '0.0.0.0', tokenRequired: true, localAccess: false } as const
+
+export async function mountDashboard(
+  { isSecure, port, prefix }: MountPlace,
+  options: MountOptions,
+): Promise<MountedDashboard> {
+  const access = createAccess({ ...options, ...PUBLIC })
+  // It never listens: it only routes.
+  const app = await createWebServer(refuseEarly({ access, cors: false }), undefined)
+  serveManagement(app, {
+    ...options,
+    ...PUBLIC,
+    prefix,
+    port: () => port,
+    allowInsecure: options.allowInsecure || isSecure,
+    holders: new RequestHolders(options),
+    requests: new Map(),
+  })
+  app.get('/', (_request, reply) => reply.redirect(`${prefix}/ui/`))
+  await app.ready()
+  return {
+    handle(request, response) {
+      const rest = request.url?.slice(prefix.length) ?? ''
+      request.url = rest.startsWith('/') ? rest : `/${rest}`
+      app.routing(request, response)
+    },
+    close: () => app.close(),
+  }
+}

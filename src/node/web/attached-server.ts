@@ -1,0 +1,151 @@
+/** One web server of the program: which of its requests go to the node, and to which part. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Server } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { Server as TlsServer } from 'node:tls'
+import type { LogScope } from '../../base/index.ts'
+import type { MountedDashboard } from '../../monitor/index.ts'
+import { refusalResponse, type SocketNetwork } from '../../transport/index.ts'
+import type { MonitoringServer } from '../monitoring/monitoring.ts'
+import type { RunningFabric } from '../wiring/running-fabric.ts'
+import type { Attachment, AttachOptions } from './attach-api.ts'
+import type { Gateway } from './gateway.ts'
+import { GatewayError, sendError } from './gateway-answers.ts'
+import { GatewayPaths } from './gateway-paths.ts'
+import { type Interceptor, intercept, pathOf } from './intercept.ts'
+import { LiveClients } from './live-clients.ts'
+import type { WebAccess } from './web-access.ts'
+
+/** The parts of a running node that serve a web server. */
+export interface Serving {
+  readonly running: RunningFabric
+  readonly network: SocketNetwork
+  readonly access: WebAccess
+  readonly monitoring: Pick<MonitoringServer, 'mount'> | undefined
+}
+
+const LIVE_PATH = '/mpreg'
+const NOT_SERVING = 'the node is starting or stopping: try again'
+
+export class AttachedServer implements Attachment, Interceptor {
+  readonly server: Server
+  readonly options: AttachOptions
+  readonly #log: LogScope
+  readonly #livePath: string | false
+  readonly #gatewayPaths: GatewayPaths | undefined
+  /** Undefined until the node runs. */
+  #serving: Serving | undefined
+  #live: LiveClients | undefined
+  /** This and the dashboard are made for their first requests. */
+  #gateway: Promise<Gateway> | undefined
+  #dashboard: Promise<MountedDashboard> | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(server: Server, options: AttachOptions, log: LogScope) {
+    this.#log = log
+    this.server = server
+    this.options = options
+    this.#livePath = options.path ?? LIVE_PATH
+    this.#gatewayPaths = options.gateway && new GatewayPaths(options.gateway)
+    intercept(server, this)
+  }
+
+  get live(): Pick<LiveClients, 'has' | 'total'> | undefined {
+    return this.#live
+  }
+
+  /** Called once, when the node runs. */
+  open(serving: Serving): void {
+    const { access, network, running } = serving
+    this.#serving = serving
+    if (this.#livePath === false) return
+    const protocol = this.server instanceof TlsServer ? 'wss' : 'ws'
+    this.#live = new LiveClients(running, network, { protocol, access })
+    if (access.credentialsRequired) return
+    this.#log.warn(
+      `whoever reaches the web server may do everything at ${this.#livePath}: before it is public, set auth_tokens and token_rights`,
+    )
+  }
+
+  handle(request: IncomingMessage, response: ServerResponse): boolean {
+    const path = pathOf(request)
+    const gatewayPaths = this.#gatewayPaths
+    const isOfGateway = gatewayPaths?.has(path) === true
+    if (!isOfGateway && !this.#isOfDashboard(path)) return false
+    const serving = this.#closing === undefined ? this.#serving : undefined
+    if (serving === undefined)
+      sendError(response, new GatewayError(503, 'unavailable', NOT_SERVING))
+    else if (isOfGateway) void this.#pass(this.#gatewayOf(serving, gatewayPaths), request, response)
+    else void this.#pass(this.#dashboardOf(serving), request, response)
+    return true
+  }
+
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
+    const path = pathOf(request)
+    if (this.#livePath === false || (path !== this.#livePath && path !== `${this.#livePath}/`))
+      return false
+    if (this.#live !== undefined && this.#closing === undefined) {
+      this.#live.upgrade(request, socket, head)
+      return true
+    }
+    socket.on('error', () => {})
+    socket.end(refusalResponse(503, NOT_SERVING), () => socket.destroy())
+    return true
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#closeParts()
+    return this.#closing
+  }
+
+  async #closeParts(): Promise<void> {
+    const closeDashboard = this.#dashboard?.then(
+      (dashboard) => dashboard.close(),
+      // Its requests have logged why it could not be made.
+      () => {},
+    )
+    await Promise.all([this.#live?.close(), closeDashboard])
+  }
+
+  #isOfDashboard(path: string): boolean {
+    const { dashboard } = this.options
+    if (dashboard === undefined || !path.startsWith(dashboard)) return false
+    return DASHBOARD_PATHS.test(path.slice(dashboard.length))
+  }
+
+  /** Hands a request to a part that is made for its first one. */
+  async #pass(
+    part: Promise<Pick<MountedDashboard, 'handle'>> | undefined,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    try {
+      const ready = await part
+      ready?.handle(request, response)
+    } catch (error) {
+      this.#log.error(`${pathOf(request)} could not be served`, error)
+      sendError(response, new GatewayError(500, 'internal', 'the log of the node has the cause'))
+    }
+  }
+
+  #gatewayOf({ access, running }: Serving, paths: GatewayPaths): Promise<Gateway> {
+    this.#gateway ??= import('./gateway.ts').then(
+      ({ Gateway }) => new Gateway(running.host, access, paths),
+    )
+    return this.#gateway
+  }
+
+  #dashboardOf({ monitoring }: Serving): Promise<MountedDashboard> | undefined {
+    const address = this.server.address()
+    const isUnixSocket = typeof address === 'string'
+    this.#dashboard ??= monitoring?.mount({
+      prefix: this.options.dashboard ?? '',
+      port: isUnixSocket ? 0 : (address?.port ?? 0),
+      isSecure: isUnixSocket || this.server instanceof TlsServer,
+    })
+    return this.#dashboard
+  }
+}
+
+/** Below the prefix. The program keeps all other paths there. */
+const DASHBOARD_PATHS = /^\/?$|^\/(?:ui|mgmt)(?:\/|$)/

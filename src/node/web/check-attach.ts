@@ -1,0 +1,59 @@
+/** Checks the arguments of `node.attach`. */
+import { Server } from 'node:net'
+import { type OptionRule, type OptionRules, optionProblem, optionRules } from '../../base/index.ts'
+import type { Settings } from '../../settings/index.ts'
+import { InvalidOptionError } from '../../wire/index.ts'
+import type { AttachOptions, GatewayOptions } from './attach-api.ts'
+
+/** Characters that need no escape in a URL, a cookie or an HTML attribute. */
+const PATH = /^(?:\/[\w~-][\w.~-]*)+$/
+
+const { callback, count, object, text, texts } = optionRules
+const path: OptionRule = {
+  holds: (value) => typeof value === 'string' && PATH.test(value),
+  wanted: 'a path such as /mpreg, without a slash at its end',
+}
+const OPTIONS: OptionRules<AttachOptions> = {
+  path: {
+    holds: (value) => value === false || path.holds(value),
+    wanted: `false or ${path.wanted}`,
+  },
+  dashboard: path,
+  gateway: object,
+  closeServer: callback,
+}
+const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
+  functions: texts,
+  path,
+  bodyBytesMax: count,
+  callsMax: count,
+  title: text,
+}
+
+/** @throws InvalidOptionError */
+export function checkAttach(server: unknown, options: AttachOptions, settings: Settings): void {
+  if (!(server instanceof Server)) {
+    throw new InvalidOptionError(
+      'attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify',
+    )
+  }
+  const problem = optionProblem('attach', options, OPTIONS) ?? gatewayProblem(options)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+  if (options.dashboard !== undefined && !settings.monitoringEnabled) {
+    throw new InvalidOptionError(
+      "the dashboard needs monitoring: set monitoring_enabled, or leave out the option 'dashboard' of attach",
+    )
+  }
+}
+
+function gatewayProblem({ gateway }: AttachOptions): string | undefined {
+  if (gateway === undefined) return undefined
+  const problem = optionProblem('the gateway', gateway, GATEWAY_OPTIONS)
+  if (problem !== undefined) return problem
+  if (gateway.functions === undefined)
+    return "the gateway needs the names of its functions, such as { functions: ['prices.quote'] }"
+  const pattern = gateway.functions.find((name) => name.includes('*'))
+  return (
+    pattern && `the gateway takes no pattern such as '${pattern}': list each function by its name`
+  )
+}

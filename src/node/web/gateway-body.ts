@@ -1,0 +1,62 @@
+/** Reads the body of a request to the gateway. */
+import { isUtf8 } from 'node:buffer'
+import type { IncomingMessage } from 'node:http'
+import { finished } from 'node:stream'
+import { GatewayError } from './gateway-answers.ts'
+
+const JSON_TYPE = /^application\/json\s*(?:;|$)/i
+
+/**
+ * The arguments of a call as JSON text: an array of positional ones, or an object of named ones.
+ * @throws GatewayError 400, 413 or 415
+ */
+export async function readArguments(request: IncomingMessage, bytesMax: number): Promise<string> {
+  const body = await readBody(request, bytesMax)
+  if (body.length === 0) return '[]'
+  if (!JSON_TYPE.test(request.headers['content-type'] ?? ''))
+    throw new GatewayError(
+      415,
+      'unsupported_type',
+      'send the body as Content-Type: application/json',
+    )
+  const text = body.toString().trim()
+  const problem = isUtf8(body) ? syntaxProblem(text) : 'it is not valid UTF-8'
+  if (problem !== undefined)
+    throw new GatewayError(400, 'invalid_body', `the body is not JSON: ${problem}`)
+  if (text.startsWith('[') || text.startsWith('{')) return text
+  throw new GatewayError(
+    400,
+    'invalid_body',
+    'the body must be an object of named arguments, or an array of positional ones',
+  )
+}
+
+function syntaxProblem(text: string): string | undefined {
+  try {
+    JSON.parse(text)
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = []
+    let bytes = 0
+    const take = (chunk: Buffer): void => {
+      bytes += chunk.length
+      chunks.push(chunk)
+      if (bytes <= bytesMax) return
+      // The rest is read and discarded, as the server does with every body that nobody reads.
+      request.off('data', take)
+      chunks.length = 0
+      reject(new GatewayError(413, 'body_too_large', `the body is larger than ${bytesMax} bytes`))
+    }
+    request.on('data', take)
+    finished(request, (error) => {
+      if (error) reject(new GatewayError(400, 'invalid_body', 'the body is incomplete'))
+      else resolve(Buffer.concat(chunks))
+    })
+  })
+}

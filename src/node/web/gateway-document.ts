@@ -1,0 +1,85 @@
+/** The OpenAPI document of a gateway, from the descriptions that the catalog has of its functions. */
+import type { Caller, RpcSpec } from '../../rpc/index.ts'
+import { encodeJson, errorLine, RpcError } from '../../wire/index.ts'
+import { isCredentialRequired } from '../sessions/admitted-peers.ts'
+import { createOwnCalls, type OwnCall } from '../sessions/in-process-calls.ts'
+import type { NodeHost } from '../wiring/node-host.ts'
+import { openApiDocument } from './openapi.ts'
+
+/** Descriptions may have to be fetched from other nodes, and anybody may ask for the document. */
+const SPECS_KEPT_MS = 5_000
+
+export class GatewayDocument {
+  readonly #host: NodeHost
+  /** Names of functions, by their paths. */
+  readonly #functions: ReadonlyMap<string, string>
+  readonly #title: string
+  readonly #call: OwnCall
+  /** By the name of the function. */
+  #specs: Promise<ReadonlyMap<string, RpcSpec | undefined>> | undefined
+  #specsUntilMs = 0
+
+  constructor(host: NodeHost, functions: ReadonlyMap<string, string>, title?: string) {
+    const { env, executor, settings } = host
+    this.#host = host
+    this.#functions = functions
+    this.#title = title ?? settings.clusterId
+    this.#call = createOwnCalls(executor, env.random, settings.clusterId)
+  }
+
+  /** It lists the functions that the caller's token may call. */
+  async textFor(caller: Caller): Promise<string> {
+    const specs = await this.#currentSpecs()
+    const operations = [...this.#functions]
+      .filter(([, fun]) => this.#mayCall(caller, fun))
+      .map(([path, fun]) => ({ path, fun, spec: specs.get(fun) }))
+    const needsToken = isCredentialRequired(this.#host.settings)
+    return encodeJson(openApiDocument({ title: this.#title, needsToken, operations }))
+  }
+
+  #currentSpecs(): Promise<ReadonlyMap<string, RpcSpec | undefined>> {
+    const nowMs = this.#host.env.clock.monotonic()
+    if (this.#specs === undefined || nowMs >= this.#specsUntilMs) {
+      this.#specsUntilMs = nowMs + SPECS_KEPT_MS
+      const found = [...this.#functions.values()].map(
+        async (fun) => [fun, await this.#specOf(fun)] as const,
+      )
+      this.#specs = Promise.all(found).then((entries) => new Map(entries))
+    }
+    return this.#specs
+  }
+
+  /** Of the version that a call would get. Undefined: no node describes the function now. */
+  async #specOf(fun: string): Promise<RpcSpec | undefined> {
+    const { env, registry } = this.#host
+    const own = registry.list().flatMap(({ name, spec }) => (name === fun ? [spec] : []))
+    if (own.length > 0) return newest(own)
+    try {
+      const { items } = (await this.#call({ kwargs: { function_name: fun } }, 'rpc_describe')) as {
+        readonly items: readonly { readonly spec?: RpcSpec | null }[]
+      }
+      return newest(items.flatMap(({ spec }) => spec ?? []))
+    } catch (error) {
+      env.log
+        .scope('server')
+        .warn(`the OpenAPI document lacks the types of ${fun}: ${errorLine(error)}`)
+      return undefined
+    }
+  }
+
+  #mayCall(caller: Caller, fun: string): boolean {
+    try {
+      this.#host.visibility.rights?.demandCall(caller, fun)
+      return true
+    } catch (error) {
+      if (error instanceof RpcError) return false
+      throw error
+    }
+  }
+}
+
+function newest(specs: readonly RpcSpec[]): RpcSpec | undefined {
+  return specs.toSorted((a, b) =>
+    b.identity.version.localeCompare(a.identity.version, 'en', { numeric: true }),
+  )[0]
+}

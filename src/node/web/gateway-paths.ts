@@ -1,0 +1,20 @@
+/** The paths of a gateway. They are known before its node runs, and before its code is loaded. */
+import type { GatewayOptions } from './attach-api.ts'
+
+export class GatewayPaths {
+  readonly options: GatewayOptions
+  readonly #document: string
+  /** Names of functions, by their paths. */
+  readonly functions: ReadonlyMap<string, string>
+
+  constructor(options: GatewayOptions) {
+    const { functions, path = '/api' } = options
+    this.options = options
+    this.#document = `${path}/openapi.json`
+    this.functions = new Map(functions.map((fun) => [`${path}/${encodeURIComponent(fun)}`, fun]))
+  }
+
+  has(path: string): boolean {
+    return path === this.#document || this.functions.has(path)
+  }
+}

@@ -1,0 +1,182 @@
+/** The HTTP gateway: a request becomes a call, made with the name and the rights of the token that the request shows. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { hostForUrl, LinkedList, type LogScope } from '../../base/index.ts'
+import { type Caller, resultIn } from '../../rpc/index.ts'
+import { logOncePer, type OncePer } from '../../telemetry/index.ts'
+import type { AccessRequest } from '../../transport/index.ts'
+import {
+  decodeRpcRequest,
+  encodeJson,
+  FrameError,
+  RpcError,
+  type RpcRequest,
+} from '../../wire/index.ts'
+import type { NodeHost } from '../wiring/node-host.ts'
+import { failureOfCall, GatewayError, sendError, sendJson } from './gateway-answers.ts'
+import { readArguments } from './gateway-body.ts'
+import { GatewayDocument } from './gateway-document.ts'
+import type { GatewayPaths } from './gateway-paths.ts'
+import { pathOf } from './intercept.ts'
+import type { WebAccess } from './web-access.ts'
+
+const LOG_INTERVAL_MS = 60_000
+const BODY_BYTES_MAX = 1024 * 1024
+const CALLS_MAX = 1_000
+const COMMAND = 'call'
+const PREFLIGHT_HEADERS = {
+  'Access-Control-Allow-Headers': 'Authorization, Content-Type, X-API-Key, traceparent, tracestate',
+  'Access-Control-Max-Age': 600,
+}
+
+export class Gateway {
+  readonly #host: NodeHost
+  readonly #access: WebAccess
+  readonly #paths: GatewayPaths
+  readonly #document: GatewayDocument
+  readonly #bodyBytesMax: number
+  readonly #callsMax: number
+  readonly #log: LogScope
+  /** Counts refused calls, and logs their number. */
+  readonly #overloads: OncePer
+  /** That run now. */
+  #calls = 0
+
+  constructor(host: NodeHost, access: WebAccess, paths: GatewayPaths) {
+    const { options } = paths
+    this.#host = host
+    this.#log = host.env.log.scope('server')
+    this.#overloads = logOncePer({ clock: host.env.clock, intervalMs: LOG_INTERVAL_MS })
+    this.#access = access
+    this.#paths = paths
+    this.#document = new GatewayDocument(host, paths.functions, options.title)
+    this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_MAX
+    this.#callsMax = options.callsMax ?? CALLS_MAX
+  }
+
+  /** Answers a request for one of its paths. Never rejects. */
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const path = pathOf(request)
+    try {
+      await this.#answer(this.#paths.functions.get(path), request, response)
+    } catch (error) {
+      sendError(response, this.#failureOf(error, path))
+    }
+  }
+
+  /** @param fun undefined: the document is requested */
+  async #answer(
+    fun: string | undefined,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const asked: AccessRequest = {
+      remoteAddress: request.socket.remoteAddress ?? '',
+      headers: request.headers as AccessRequest['headers'],
+      // Without the query: a token there would end up in the logs of proxies.
+      path: '/',
+    }
+    const { origin } = request.headers
+    if (origin !== undefined && this.#access.allowsOrigin(asked))
+      response.setHeader('Access-Control-Allow-Origin', origin)
+    const method = fun === undefined ? 'GET' : 'POST'
+    if (request.method !== method) {
+      response.setHeader('Allow', `${method}, OPTIONS`)
+      if (request.method !== 'OPTIONS') throw new GatewayError(405, 'wrong_method', `use ${method}`)
+      response.writeHead(204, PREFLIGHT_HEADERS).end()
+      return
+    }
+    const caller = await this.#identify(asked, request.socket.remotePort)
+    if (fun === undefined) sendJson(response, 200, await this.#document.textFor(caller))
+    else await this.#call(fun, caller, request, response)
+  }
+
+  /** @throws GatewayError 401 or 403 */
+  async #identify(asked: AccessRequest, port: number | undefined): Promise<Caller> {
+    const { env, settings, visibility } = this.#host
+    const found = await (this.#access.checkSigned(asked) ?? this.#access.check(asked))
+    if ('status' in found) {
+      const [code, advice] = REFUSALS[found.status === 401 ? 'credential' : 'origin']
+      throw new GatewayError(found.status, code, `${found.reason}: ${advice}`)
+    }
+    const { isAdmin, tenantId } = visibility.viewers.identify(asked.headers)
+    const name = found.name ?? null
+    return {
+      connectionId: `http-${env.random.ulid()}`,
+      remote: `${hostForUrl(asked.remoteAddress)}:${port ?? 0}`,
+      viewerCluster: settings.clusterId,
+      viewerTenant: tenantId,
+      credential: name,
+      identity: name,
+      isAdmin,
+    }
+  }
+
+  async #call(
+    fun: string,
+    caller: Caller,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const call = this.#requestOf(fun, await readArguments(request, this.#bodyBytesMax), request)
+    if (this.#calls >= this.#callsMax) {
+      const text = `the gateway runs ${this.#callsMax} calls already, its callsMax`
+      this.#overloads.log('calls', (more) => this.#log.warn(`call refused: ${text}${more}`))
+      throw new GatewayError(503, 'overloaded', text)
+    }
+    this.#calls++
+    try {
+      const answer = await this.#execute(call, caller, response)
+      if (answer !== undefined)
+        sendJson(response, 200, encodeJson(resultIn(answer, COMMAND) ?? null))
+    } catch (error) {
+      throw error instanceof RpcError ? failureOfCall(fun, error) : error
+    } finally {
+      this.#calls--
+    }
+  }
+
+  /** By way of the frame that a client would send, so that the same checks hold and numbers stay as they are written. @throws FrameError */
+  #requestOf(fun: string, argumentsText: string, { headers }: IncomingMessage): RpcRequest {
+    const { traceparent, tracestate } = headers
+    const head = JSON.stringify({
+      role: 'rpc',
+      u: this.#host.env.random.ulid(),
+      traceparent,
+      tracestate,
+    })
+    const member = argumentsText.startsWith('[') ? 'args' : 'kwargs'
+    const command = `{"name":"${COMMAND}","fun":${JSON.stringify(fun)},"${member}":${argumentsText}}`
+    const frame = `${head.slice(0, -1)},"cmds":[${command}]}`
+    return decodeRpcRequest(JSON.parse(frame), frame)
+  }
+
+  /** The answer as on the wire. Undefined: the caller has gone, and the signal of the call has aborted. */
+  #execute(
+    request: RpcRequest,
+    caller: Caller,
+    response: ServerResponse,
+  ): Promise<string | undefined> {
+    const { executor } = this.#host
+    const source = { caller, inFlight: new LinkedList<object>() }
+    return new Promise((resolve) => {
+      response.once('close', () => {
+        executor.abandon(source)
+        resolve(undefined)
+      })
+      executor.execute(request, source, resolve)
+    })
+  }
+
+  #failureOf(error: unknown, path: string): GatewayError {
+    if (error instanceof GatewayError) return error
+    if (error instanceof FrameError)
+      return new GatewayError(400, 'invalid_body', `the body ${error.what}`)
+    this.#log.error(`the gateway failed at ${path}`, error)
+    return new GatewayError(500, 'internal', 'the log of the node has the cause')
+  }
+}
+
+const REFUSALS = {
+  credential: ['unauthorized', 'send a token as "Authorization: Bearer <token>"'],
+  origin: ['forbidden', 'add the origin of the page to allowed_origins'],
+} as const

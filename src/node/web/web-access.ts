@@ -1,0 +1,69 @@
+/** Who may come in through a web server: the rules of the node's own port, for clients only. */
+import type { Settings } from '../../settings/index.ts'
+import {
+  type Access,
+  type AccessPolicy,
+  type AccessRefused,
+  type AccessRequest,
+  originAllowed,
+  REFUSED_CREDENTIAL,
+  type RemoteIdentity,
+} from '../../transport/index.ts'
+import { isCredentialRequired } from '../sessions/admitted-peers.ts'
+
+const REFUSED_NODE: AccessRefused = {
+  status: 401,
+  reason: 'This is the credential of a node, and this port admits clients only',
+}
+
+export class WebAccess implements AccessPolicy {
+  readonly credentialsRequired: boolean
+  readonly #own: Access
+  readonly #origins: readonly string[]
+
+  /** @param own the policy of the node's own port */
+  constructor(own: Access, settings: Settings) {
+    this.#own = own
+    this.#origins = own.snapshot().allowedOrigins
+    this.credentialsRequired = isCredentialRequired(settings)
+  }
+
+  check(request: AccessRequest): RemoteIdentity | AccessRefused {
+    return this.#asClient(this.#own.check(this.#forOwnPort(request)))
+  }
+
+  checkSigned(request: AccessRequest): Promise<RemoteIdentity | AccessRefused> | undefined {
+    return this.#own
+      .checkSigned?.(this.#forOwnPort(request))
+      ?.then((found) => this.#asClient(found))
+  }
+
+  allowsOrigin(request: AccessRequest): boolean {
+    return originAllowed(this.#forOwnPort(request).headers.origin, this.#origins)
+  }
+
+  /**
+   * A client certificate is left out: the authorities of the web server have verified it, not those of the node.
+   *
+   * The server's own pages need no entry in `allowed_origins` if they must show a token. Without tokens they do: any page can become "own" by a
+   * name that it points at this machine (DNS rebinding).
+   */
+  #forOwnPort({ headers, path, remoteAddress }: AccessRequest): AccessRequest {
+    if (!this.credentialsRequired || !isOwnPage(headers)) return { headers, path, remoteAddress }
+    const { origin: _, ...withoutOrigin } = headers
+    return { headers: withoutOrigin, path, remoteAddress }
+  }
+
+  #asClient(found: RemoteIdentity | AccessRefused): RemoteIdentity | AccessRefused {
+    if ('status' in found) return found
+    if (found.role === 'node') return REFUSED_NODE
+    // Where only certificates are required, the plain port of the node admits everybody.
+    if (found.method === 'none' && this.credentialsRequired) return REFUSED_CREDENTIAL
+    return { ...found, role: 'client' }
+  }
+}
+
+function isOwnPage({ host, origin }: AccessRequest['headers']): boolean {
+  const page = URL.parse(origin ?? '')
+  return page !== null && page.host === URL.parse(`${page.protocol}//${host}`)?.host
+}

@@ -1,0 +1,70 @@
+/** The web servers that a node is attached to. Start reading at attached-server.ts. */
+import type { Server } from 'node:net'
+import type { Network, SocketNetwork } from '../../transport/index.ts'
+import { InvalidOptionError } from '../../wire/index.ts'
+import type { Listeners } from '../sessions/listeners.ts'
+import type { NodeHost } from '../wiring/node-host.ts'
+import type { RunningFabric } from '../wiring/running-fabric.ts'
+import type { Attachment, AttachOptions } from './attach-api.ts'
+import { AttachedServer, type Serving } from './attached-server.ts'
+import { checkAttach } from './check-attach.ts'
+import { WebAccess } from './web-access.ts'
+
+export class WebServers {
+  readonly #host: NodeHost
+  /** Undefined: the network is modelled. */
+  readonly #network: SocketNetwork | undefined
+  readonly #attached: AttachedServer[] = []
+  /** Undefined unless the node runs. */
+  #serving: Serving | undefined
+
+  constructor(host: NodeHost, network: Network) {
+    this.#host = host
+    this.#network = 'upgrades' in network ? (network as SocketNetwork) : undefined
+  }
+
+  get attached(): readonly Pick<AttachedServer, 'options' | 'server'>[] {
+    return this.#attached
+  }
+
+  /** Connections accepted since the start. */
+  get connectionsTotal(): number {
+    return this.#attached.reduce((sum, { live }) => sum + (live?.total ?? 0), 0)
+  }
+
+  /** Whether a connection came through one of the servers. */
+  has(connectionId: string): boolean {
+    return this.#attached.some(({ live }) => live?.has(connectionId))
+  }
+
+  /** @throws InvalidOptionError */
+  attach(server: Server, options: AttachOptions): Attachment {
+    checkAttach(server, options, this.#host.settings)
+    if (this.#network === undefined)
+      throw new InvalidOptionError('attach needs a node on real sockets, and this one is simulated')
+    const attached = new AttachedServer(server, options, this.#host.env.log.scope('server'))
+    this.#attached.push(attached)
+    if (this.#serving !== undefined) attached.open(this.#serving)
+    return attached
+  }
+
+  /** Called when the node runs. */
+  open(running: RunningFabric, { access }: Listeners, monitoring: Serving['monitoring']): void {
+    const network = this.#network
+    if (network === undefined || access === undefined) return
+    const serving = {
+      running,
+      network,
+      monitoring,
+      access: new WebAccess(access, this.#host.settings),
+    }
+    this.#serving = serving
+    for (const attached of this.#attached) attached.open(serving)
+  }
+
+  /** Ends what the node serves. The servers go on listening. */
+  async close(): Promise<void> {
+    this.#serving = undefined
+    await Promise.all(this.#attached.map((attached) => attached.close()))
+  }
+}

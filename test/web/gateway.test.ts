@@ -1,0 +1,171 @@
+/** Chosen functions over HTTP: arguments, statuses, rights, and the OpenAPI document. */
+import { Compile } from 'typebox/compile'
+import { describe, expect, it } from 'vitest'
+import type { GatewayOptions, Node, SettingsInput } from '../../src/node/index.ts'
+import type { Call } from '../../src/rpc/index.ts'
+import { RpcError } from '../../src/wire/index.ts'
+import { listen, pagesServer, post, startNode } from './web-world.ts'
+
+const FUNCTIONS = ['prices.quote', 'fail', 'refuse', 'wait', 'who', 'echo', 'absent']
+
+function registerShop(node: Node): void {
+  node.register('prices.quote', (item: string, count = 1) => ({ item, cents: 25 * count }), {
+    params: { item: 'string', count: 'integer' },
+    returns: 'object',
+    doc: 'The price of an item',
+  })
+  node.register('fail', () => {
+    throw new Error('password=secret')
+  })
+  node.register('refuse', (code: number) => {
+    throw new RpcError({ code, message: 'sold out', details: { left: 0 } })
+  })
+  node.register('who', ({ caller }: Call) => caller.identity, { withCall: true })
+  node.register('hidden', () => 'not listed')
+}
+
+async function gateway(settings: SettingsInput = {}, options: Partial<GatewayOptions> = {}) {
+  const node = await startNode(settings)
+  const server = pagesServer()
+  node.attach(server, { path: false, gateway: { functions: FUNCTIONS, ...options } })
+  const api = `http://${await listen(server)}/api`
+  const ask = async (fun: string, body: unknown, headers?: object) => {
+    const response = await post(`${api}/${fun}`, body, headers)
+    return [response.status, await response.json()]
+  }
+  return { node, api, ask }
+}
+
+/** A gateway whose functions are on its own node, or on another one. */
+async function shopGateway(place: string) {
+  const made = await gateway()
+  const owner = place === 'this node' ? made.node : await startNode({ peers: [made.node.url] })
+  registerShop(owner)
+  await expect.poll(() => made.node.call('hidden').catch(() => 'not yet')).toBe('not listed')
+  return made
+}
+
+const failure = (status: number, code: string, message: unknown = expect.any(String)) => [
+  status,
+  { error: { code, message } },
+]
+
+describe.each(['this node', 'another node'])('the gateway to functions on %s', (place) => {
+  it('takes named and positional arguments, and maps failures to statuses', async () => {
+    const { ask } = await shopGateway(place)
+    const soldOut = { message: 'sold out', details: { left: 0 } }
+
+    expect(await ask('prices.quote', { item: 'fig' })).toEqual([200, { item: 'fig', cents: 25 }])
+    expect(await ask('prices.quote', ['fig', 2])).toEqual([200, { item: 'fig', cents: 50 }])
+    expect(await ask('prices.quote', { item: 7 })).toEqual(
+      failure(400, 'invalid_arguments', expect.stringContaining("argument 'item' must be str")),
+    )
+    expect(await ask('fail', [])).toEqual(failure(500, 'execution_failed', "'fail' failed"))
+    expect(await ask('refuse', [409])).toEqual([409, { error: { code: 'rpc_409', ...soldOut } }])
+    expect(await ask('refuse', [7001])).toEqual([422, { error: { code: 'rpc_7001', ...soldOut } }])
+    expect(await ask('absent', [])).toEqual(failure(503, 'command_not_found'))
+  })
+
+  it('describes them with schemas that admit what the functions admit', async () => {
+    const { api } = await shopGateway(place)
+
+    const { openapi, paths } = await documentAt(api)
+    const quote = paths['/api/prices.quote']?.post
+    const body = Compile(quote?.requestBody.content['application/json'].schema ?? {})
+
+    expect(openapi).toBe('3.1.0')
+    expect(Object.keys(paths)).toEqual(FUNCTIONS.map((fun) => `/api/${fun}`))
+    expect(quote?.summary).toBe('The price of an item')
+    const bodies = [{ item: 'fig' }, { item: 'fig', count: 1.5 }, {}, { item: 'fig', colour: 1 }]
+    expect(bodies.map((one) => body.Check(one))).toEqual([true, false, false, false])
+  })
+})
+
+interface Described {
+  readonly summary: string
+  readonly requestBody: {
+    readonly content: { readonly 'application/json': { readonly schema: object } }
+  }
+}
+
+async function documentAt(api: string, headers = {}) {
+  const response = await fetch(`${api}/openapi.json`, { headers })
+  return (await response.json()) as { openapi: string; paths: Record<string, { post: Described }> }
+}
+
+describe('the gateway', () => {
+  it('leaves functions that it does not list to the web server', async () => {
+    const { api } = await shopGateway('this node')
+
+    expect(await (await post(`${api}/hidden`, [])).text()).toBe('page POST /api/hidden []')
+  })
+
+  it('rejects bodies that are too large or hold no arguments, and keeps long integers', async () => {
+    const { api, ask } = await gateway({}, { bodyBytesMax: 5_000 })
+
+    expect(await ask('echo', ['x'.repeat(500_000)])).toEqual(failure(413, 'body_too_large'))
+    expect(await ask('echo', '[1],"fun":"hidden"')).toEqual(failure(400, 'invalid_body'))
+    expect(await ask('echo', '7')).toEqual(failure(400, 'invalid_body'))
+    expect(await ask('echo', '['.repeat(2_000) + ']'.repeat(2_000))).toEqual(
+      failure(400, 'invalid_body'),
+    )
+    expect(await ask('echo', [1], { 'Content-Type': 'text/plain' })).toEqual(
+      failure(415, 'unsupported_type'),
+    )
+    expect((await fetch(`${api}/echo`)).status).toBe(405)
+    expect(await (await post(`${api}/echo`, '[9007199254740993]')).text()).toBe('9007199254740993')
+  })
+
+  it("calls with the caller's name and rights", async () => {
+    const { api, ask, node } = await gateway({
+      authTokens: { pages: 'public', services: 'private' },
+      tokenRights: { pages: { call: ['who'] } },
+    })
+    registerShop(node)
+    const page = { Authorization: 'Bearer public' }
+
+    expect(await ask('who', [])).toEqual(failure(401, 'unauthorized'))
+    expect(await ask('who?access_token=public', [])).toEqual(failure(401, 'unauthorized'))
+    expect(await ask('who', [], page)).toEqual([200, 'pages'])
+    expect(await ask('echo', [1], page)).toMatchObject(failure(403, 'forbidden'))
+    expect(await ask('echo', [1], { Authorization: 'Bearer private' })).toEqual([200, 1])
+    expect(Object.keys((await documentAt(api, page)).paths)).toEqual(['/api/who'])
+  })
+
+  it('answers pages of allowed origins only', async () => {
+    const { api, ask } = await gateway({ allowedOrigins: ['https://partner.example'] })
+    const allowedFor = async (Origin: string) => {
+      const { headers } = await fetch(`${api}/echo`, { method: 'OPTIONS', headers: { Origin } })
+      return headers.get('Access-Control-Allow-Origin')
+    }
+
+    expect(await allowedFor('https://partner.example')).toBe('https://partner.example')
+    expect(await allowedFor('https://other.example')).toBeNull()
+    expect(await ask('echo', [1], { Origin: 'https://other.example' })).toEqual(
+      failure(403, 'forbidden'),
+    )
+  })
+
+  it('limits running calls, and aborts one whose caller has gone', async () => {
+    const { api, ask, node } = await gateway({}, { callsMax: 1 })
+    const began = Promise.withResolvers<AbortSignal>()
+    const wait = ({ signal }: Call) => new Promise(() => began.resolve(signal))
+    node.register('wait', wait, { withCall: true })
+    const caller = new AbortController()
+    const waiting = fetch(`${api}/wait`, { method: 'POST', signal: caller.signal }).catch(() => {})
+    const signal = await began.promise
+
+    expect(await ask('echo', [1])).toEqual(failure(503, 'overloaded'))
+    caller.abort()
+    await waiting
+    await expect.poll(() => signal.aborted).toBe(true)
+    expect(await ask('echo', [1])).toEqual([200, 1])
+  })
+
+  it('answers 504 for a function that does not end', async () => {
+    const { ask, node } = await gateway({ rpcRequestTimeoutSeconds: 0.05 })
+    node.register('wait', () => new Promise(() => {}))
+
+    expect(await ask('wait', [])).toEqual(failure(504, 'timed_out'))
+  })
+})

@@ -1,0 +1,63 @@
+/** `stopOnSignals` with a framework, with other handlers, and with parts that fail or hang. */
+import { describe, expect, it } from 'vitest'
+import { STEPS_IN_ORDER, startProgram, stopDuringWork } from './stopping-program.ts'
+
+describe('stopOnSignals', () => {
+  it('closes the earlier plugins of Fastify after the node', async () => {
+    const program = await stopDuringWork('fastify')
+
+    expect(await program.ended).toEqual([0, null])
+    expect(program.steps().filter((step) => step !== 'plugin closed')).toEqual(STEPS_IN_ORDER)
+    expect(program.steps().indexOf('plugin closed')).toBeGreaterThan(
+      program.steps().indexOf('clients'),
+    )
+  })
+
+  it('ends a process whose other parts it was not given', async () => {
+    const program = await startProgram('bare')
+
+    program.signal()
+
+    expect(await program.ended).toEqual([0, null])
+  })
+
+  it.each([
+    ['plain', [null, 'SIGTERM']],
+    ['handled', [143, null]],
+  ])('ends the process at the second signal: %s', async (variant, end) => {
+    const program = await startProgram(variant)
+    const answer = fetch(program.url).catch(() => 'cut')
+    await program.printed('request began')
+
+    program.signal()
+    await program.printed('servers')
+    program.signal()
+
+    expect(await program.ended).toEqual(end)
+    expect(await answer).toBe('cut')
+  })
+
+  it('goes on after a step that fails, and ends with code 1', async () => {
+    const program = await startProgram('failing')
+
+    program.signal()
+
+    expect(await program.ended).toEqual([1, null])
+    expect(program.steps()).toContain('cleanup with 0 listeners')
+    expect(program.log()).toMatch(/workers\[2] failed.*jammed/s)
+  })
+
+  it('goes on after a request that hangs, and ends at the time limit', async () => {
+    const program = await startProgram('short')
+    const answer = fetch(program.url).catch(() => 'cut')
+    await program.printed('request began')
+
+    program.signal()
+
+    expect(await program.ended).toEqual([1, null])
+    expect(await answer).toBe('cut')
+    expect(program.log()).toMatch(
+      /the servers have not ended.*did not end within the timeoutMs of 1.0 s/s,
+    )
+  })
+})

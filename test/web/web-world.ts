@@ -1,0 +1,58 @@
+/** Nodes, web servers and clients for one test, closed after it. */
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo, Server as NetServer } from 'node:net'
+import { onTestFinished } from 'vitest'
+import { type Client, connect } from '../../src/client-node.ts'
+import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
+
+export const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
+
+export async function createQuietNode(settings: SettingsInput = {}): Promise<Node> {
+  const node = await createNode({ ...QUIET, ...settings })
+  onTestFinished(() => node.stop())
+  return node
+}
+
+export async function startNode(settings: SettingsInput = {}): Promise<Node> {
+  const node = await createQuietNode(settings)
+  await node.start()
+  return node
+}
+
+/** Answers every request with its method, path and body. */
+export function pagesServer(): Server {
+  return createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray())
+    response.end(`page ${request.method} ${request.url} ${body}`.trim())
+  })
+}
+
+/** @returns its host and port */
+export async function listen(server: NetServer): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return served(server)
+}
+
+/** For a server that listens already. */
+export function served(server: NetServer): string {
+  onTestFinished(() => {
+    server.close()
+    ;(server as Server).closeAllConnections()
+  })
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+export async function connected(options: Parameters<typeof connect>[0]): Promise<Client> {
+  const client = await connect(options)
+  onTestFinished(() => client.close())
+  return client
+}
+
+export function post(url: string, body: unknown, headers: object = {}): Promise<Response> {
+  return fetch(url, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json', ...headers },
+    body: typeof body === 'string' ? body : JSON.stringify(body),
+  })
+}
