@@ -15,12 +15,13 @@ const realEnv = '^src/base/real-env\\.ts$'
 const anyRoom = '(?:systems/)?[^/]+'
 const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 
+const forNodes = '^src/client/for-nodes\\.ts$'
 /** Single files of a room that certain others may import beside its index.ts. */
 const doors = {
   client: ['^src/transport/browser\\.ts$', '^src/wire/browser\\.ts$'],
   node: [
     // Its program sends and consumes with the code of clients.
-    '^src/client/for-nodes\\.ts$',
+    forNodes,
     '^src/client-program\\.ts$',
     // What systems declare is loaded without them.
     `^src/${anyRoom}/system\\.ts$`,
@@ -73,7 +74,10 @@ module.exports = {
       comment: 'The package entries compose rooms by their index.ts.',
       severity: 'error',
       from: { path: '^src/[^/]+\\.ts$' },
-      to: { path: `^src/${anyRoom}/`, pathNot: [`^src/${anyRoom}/index\\.ts$`, ...doors.client] },
+      to: {
+        path: `^src/${anyRoom}/`,
+        pathNot: [`^src/${anyRoom}/index\\.ts$`, ...doors.client, forNodes],
+      },
     },
     {
       name: 'systems-by-their-definition',

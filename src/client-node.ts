@@ -4,14 +4,19 @@
 import './node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
 import {
+  type Api,
   type Client,
   type ClientOptions,
   type ClusterClient,
   type ClusterClientOptions,
+  type Contract,
   connectClusterWith,
   connectWith,
   type Dial,
   type Functions,
+  type TypedClient,
+  type TypedClusterClient,
+  type WhereNamed,
 } from './client/index.ts'
 import { ownProgram } from './client-program.ts'
 import { createSocketNetwork, type SocketNetwork } from './transport/index.ts'
@@ -20,19 +25,37 @@ export * from './client/index.ts'
 
 let network: SocketNetwork | undefined
 
+/** Connects with the types of a contract, and checks events and queue messages against it. @throws TransportError */
+export function connect<C extends Contract>(
+  options: ClientOptions & { readonly contract: C },
+): Promise<TypedClient<C>>
+/** Connects with the types of an {@link Api}: `connect<Shop>(url)`. @throws TransportError */
+export function connect<A extends Api = never>(
+  target: WhereNamed<NoInfer<A>, string | ClientOptions>,
+): Promise<TypedClient<NoInfer<A>>>
 /** Connects to a node by `ws:`, `wss:`, `tcp:` or `tcps:` URL. @throws TransportError */
-export async function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>> {
-  return connectWith<F>(
+export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
+export async function connect(target: string | ClientOptions): Promise<unknown> {
+  return connectWith(
     dialer(),
     await traced(named(typeof target === 'string' ? { url: target } : target)),
   )
 }
 
+/** Connects with the types of a contract, and checks events and queue messages against it. @throws NotConnectedError */
+export function connectCluster<C extends Contract>(
+  options: ClusterClientOptions & { readonly contract: C },
+): Promise<TypedClusterClient<C>>
+/** Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`. @throws NotConnectedError */
+export function connectCluster<A extends Api = never>(
+  options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
+): Promise<TypedClusterClient<NoInfer<A>>>
 /** Connects to a cluster by URLs of some of its nodes. @throws NotConnectedError */
-export async function connectCluster<F = Functions>(
+export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
-): Promise<ClusterClient<F>> {
-  return connectClusterWith<F>(dialer(), await traced(named(options)))
+): Promise<ClusterClient<F>>
+export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
+  return connectClusterWith(dialer(), await traced(named(options)))
 }
 
 function named<O extends Pick<ClientOptions, 'program'>>(options: O): O {

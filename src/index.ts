@@ -60,6 +60,7 @@ export {
   type StopStep,
   SubscriptionError,
   settingsFromEnvironment,
+  type TypedNode,
   type WorkerFunction,
 } from './node/index.ts'
 export {

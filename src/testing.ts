@@ -16,9 +16,46 @@
  * await fabric.crash(1)
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import { type Client, connectWith } from './client/index.ts'
-import { createFabric, type Fabric, type FabricOptions, simUrl } from './sim/index.ts'
-import type { Topology } from './testing/index.ts'
+
+import {
+  type Api,
+  type Client,
+  type Contract,
+  connectWith,
+  type WhereNamed,
+} from './client/index.ts'
+import type {
+  CacheOn,
+  Flag,
+  QueuesOn,
+  SettingsInput,
+  SettingsWith,
+  SwitchedOn,
+  TypedNode,
+  Urls,
+} from './node/index.ts'
+import {
+  createFabric,
+  type Fabric,
+  type FabricDeps,
+  type FabricOptions,
+  simUrl,
+} from './sim/index.ts'
+import {
+  createSocketFabric as createUntypedSocketFabric,
+  type SocketFabric,
+  type SocketFabricOptions,
+  type Topology,
+} from './testing/index.ts'
+import type {
+  NodeWith,
+  SocketFabricOf,
+  SocketOptions,
+  TestFabricOf,
+  TestOptions,
+  TypedSocketFabric,
+  TypedTestFabric,
+} from './testing-types.ts'
 
 export {
   type Conditions,
@@ -35,7 +72,6 @@ export {
 export {
   bridgedTo,
   clusters,
-  createSocketFabric,
   line,
   ring,
   type SocketFabric,
@@ -45,6 +81,7 @@ export {
   WaitTimeoutError,
   waitUntil,
 } from './testing/index.ts'
+export type { TypedSocketFabric, TypedTestFabric } from './testing-types.ts'
 
 export type TestFabric = Fabric<Client>
 
@@ -53,12 +90,59 @@ export interface TestFabricOptions extends Omit<FabricOptions, 'nodes'> {
   readonly nodes: number | Topology
 }
 
+/** With the types of a contract, which the nodes check at run time. */
+export function createTestFabric<
+  A extends Contract,
+  Q extends Flag,
+  C extends Flag,
+  L extends Flag,
+  P extends Flag,
+  M extends Urls,
+  R extends Urls,
+>(
+  options: TestOptions<SettingsWith<Q, C, L, P, M, R>> & { readonly contract: A },
+): Promise<TypedTestFabric<A, SwitchedOn<Q, C, L, P, M, R>>>
+/** Its nodes have the systems that the settings switch on. */
+export function createTestFabric<
+  Q extends Flag,
+  C extends Flag,
+  L extends Flag,
+  P extends Flag,
+  M extends Urls,
+  R extends Urls,
+>(
+  options: TestOptions<SettingsWith<Q, C, L, P, M, R>> & { readonly settings: object },
+): Promise<TestFabricOf<NodeWith<SwitchedOn<Q, C, L, P, M, R>>>>
+/** With the types of an {@link Api}: `createTestFabric<Shop>(options)`. */
+export function createTestFabric<A extends Api = never>(
+  options: WhereNamed<
+    NoInfer<A>,
+    TestOptions<SettingsInput & QueuesOn & CacheOn> & { readonly settings: object }
+  >,
+): Promise<TypedTestFabric<NoInfer<A>, 'queues' | 'cache'>>
+export function createTestFabric<A extends Api = never>(
+  options: WhereNamed<
+    NoInfer<A>,
+    TestOptions<SettingsInput & QueuesOn> & { readonly settings: object }
+  >,
+): Promise<TypedTestFabric<NoInfer<A>, 'queues'>>
+export function createTestFabric<A extends Api = never>(
+  options: WhereNamed<
+    NoInfer<A>,
+    TestOptions<SettingsInput & CacheOn> & { readonly settings: object }
+  >,
+): Promise<TypedTestFabric<NoInfer<A>, 'cache'>>
+export function createTestFabric<A extends Api = never>(
+  options: WhereNamed<NoInfer<A>, TestOptions<SettingsInput>>,
+): Promise<TypedTestFabric<NoInfer<A>>>
 /** Builds a fabric and starts its nodes; the others dial node 0, unless a topology says otherwise. */
 export function createTestFabric(options: FabricOptions): Promise<TestFabric>
 export function createTestFabric(options: TestFabricOptions): Promise<TestFabric>
-export async function createTestFabric(options: TestFabricOptions): Promise<TestFabric> {
-  const { nodes: topology, settings, start = true } = options
-  const deps = { connect: connectWith }
+export async function createTestFabric(options: TestFabricOptions): Promise<unknown> {
+  const { contract, nodes: topology, settings, start = true } = options
+  const deps: FabricDeps<Client> = {
+    connect: (dial, given) => connectWith(dial, { ...given, contract }),
+  }
   if (typeof topology === 'number')
     return createFabric<Client>(deps, { ...options, nodes: topology })
   const fabric = await createFabric<Client>(deps, {
@@ -74,6 +158,65 @@ export async function createTestFabric(options: TestFabricOptions): Promise<Test
   keepLinks(fabric, topology)
   if (start) for (let index = 0; index < fabric.size; index++) await fabric.start(index)
   return fabric
+}
+
+/** With the types of a contract, which the nodes check at run time. */
+export function createSocketFabric<
+  A extends Contract,
+  Q extends Flag,
+  C extends Flag,
+  L extends Flag,
+  P extends Flag,
+  M extends Urls,
+  R extends Urls,
+>(
+  options: SocketOptions<
+    SettingsWith<Q, C, L, P, M, R>,
+    TypedNode<NoInfer<A>, NoInfer<SwitchedOn<Q, C, L, P, M, R>>>
+  > & { readonly contract: A },
+): Promise<TypedSocketFabric<A, SwitchedOn<Q, C, L, P, M, R>>>
+/** Its nodes have the systems that the settings switch on. */
+export function createSocketFabric<
+  Q extends Flag,
+  C extends Flag,
+  L extends Flag,
+  P extends Flag,
+  M extends Urls,
+  R extends Urls,
+>(
+  options: SocketOptions<
+    SettingsWith<Q, C, L, P, M, R>,
+    NodeWith<NoInfer<SwitchedOn<Q, C, L, P, M, R>>>
+  > & { readonly settings: object },
+): Promise<SocketFabricOf<NodeWith<SwitchedOn<Q, C, L, P, M, R>>>>
+/** With the types of an {@link Api}: `createSocketFabric<Shop>(options)`. */
+export function createSocketFabric<A extends Api = never>(
+  options: WhereNamed<
+    NoInfer<A>,
+    SocketOptions<SettingsInput & QueuesOn & CacheOn, TypedNode<A, 'queues' | 'cache'>> & {
+      readonly settings: object
+    }
+  >,
+): Promise<TypedSocketFabric<NoInfer<A>, 'queues' | 'cache'>>
+export function createSocketFabric<A extends Api = never>(
+  options: WhereNamed<
+    NoInfer<A>,
+    SocketOptions<SettingsInput & QueuesOn, TypedNode<A, 'queues'>> & { readonly settings: object }
+  >,
+): Promise<TypedSocketFabric<NoInfer<A>, 'queues'>>
+export function createSocketFabric<A extends Api = never>(
+  options: WhereNamed<
+    NoInfer<A>,
+    SocketOptions<SettingsInput & CacheOn, TypedNode<A, 'cache'>> & { readonly settings: object }
+  >,
+): Promise<TypedSocketFabric<NoInfer<A>, 'cache'>>
+export function createSocketFabric<A extends Api = never>(
+  options: WhereNamed<NoInfer<A>, SocketOptions<SettingsInput, TypedNode<A>>>,
+): Promise<TypedSocketFabric<NoInfer<A>>>
+/** Builds a fabric and starts its nodes one after another, unless `start` is false. */
+export function createSocketFabric(options: SocketFabricOptions): Promise<SocketFabric>
+export function createSocketFabric(options: object): Promise<unknown> {
+  return createUntypedSocketFabric(options as SocketFabricOptions)
 }
 
 /** Cuts the paths that the topology does not have, now and whenever the network is mended. */

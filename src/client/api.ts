@@ -15,6 +15,7 @@ import type { Connection, DialOptions } from '../transport/browser.ts'
 import type { CommandInit, ProgramName, RawJson, RequestInit, WaitFor } from '../wire/browser.ts'
 import type { ClientCache } from './cache/cache-api.ts'
 import type { CallTarget } from './call-frame.ts'
+import type { Contract } from './contract/contract.ts'
 import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
@@ -77,6 +78,8 @@ export interface ClientOptions {
   readonly program?: ProgramName
   /** Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was registered before. */
   readonly tracer?: Tracer
+  /** Types the client, and checks its events and queue messages: see `defineContract`. */
+  readonly contract?: Contract | undefined
 }
 
 export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'

@@ -10,11 +10,17 @@ import { InvalidOptionError } from '../wire/browser.ts'
 import type { CallOptions, ClientOptions, RequestOptions, StreamOptions } from './api.ts'
 import type { CachePutOptions } from './cache/cache-api.ts'
 import type { ClusterCallOptions, ClusterClientOptions } from './cluster/cluster-api.ts'
+import type { Contract } from './contract/contract.ts'
 import type { ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions } from './queue/consumer.ts'
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
+
+export const contractRule: OptionRule = {
+  holds: (value) => typeof (value as Partial<Contract> | null)?.createChecks === 'function',
+  wanted: 'what defineContract returns',
+}
 
 const connection = {
   authToken: is.anyText,
@@ -27,6 +33,7 @@ const connection = {
   env: is.object,
   program: is.object,
   tracer: is.object,
+  contract: contractRule,
 } as const
 /** Options of a cluster client are accepted too: a client of one node ignores them. */
 const CALL: OptionRules<ClusterCallOptions & CallOptions> = {

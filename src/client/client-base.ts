@@ -8,16 +8,22 @@ import type {
   ResultStream,
   WatchPresenceOptions,
 } from '../base/index.ts'
-import type { ProgramName } from '../wire/browser.ts'
 import type { CallOptions, StreamOptions } from './api.ts'
 import { type AskCache, createClientCache } from './cache/cache.ts'
 import type { ClientCache } from './cache/cache-api.ts'
 import { streamCall } from './call-stream.ts'
-import { checkCallback, checkFunctionName, checkOptions, checkPatterns } from './check-options.ts'
+import {
+  checkCallback,
+  checkFunctionName,
+  checkName,
+  checkOptions,
+  checkPatterns,
+} from './check-options.ts'
+import type { ContractChecks } from './contract/checks.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
-import { QueueClient } from './queue/queue-client.ts'
+import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 import { replyTo, streamOf } from './topics/message-stream.ts'
 import { subscribeAsMember, watchPresence } from './topics/presence.ts'
 import type {
@@ -39,9 +45,10 @@ export abstract class ClientBase extends QueueClient {
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
 
-  constructor(env: Env, program: ProgramName | undefined) {
-    super(env, program)
+  constructor(env: Env, options: ProgramOptions) {
+    super(env, options)
     this.#env = env
+    if (this.checks !== undefined) this.#checkPublications(this.checks)
   }
 
   /** As `callWith`; partial results go to `receiver`. */
@@ -91,8 +98,9 @@ export abstract class ClientBase extends QueueClient {
     checkPatterns(patterns)
     checkCallback('the receiver of messages', receive)
     checkOptions('subscribe', options)
-    if (options.presence === undefined) return this.addSubscription(patterns, receive, options)
-    return subscribeAsMember(this.#env, this.#addSubscription, patterns, receive, options)
+    const checked = this.checks?.receiving(receive) ?? receive
+    if (options.presence === undefined) return this.addSubscription(patterns, checked, options)
+    return subscribeAsMember(this.#env, this.#addSubscription, patterns, checked, options)
   }
 
   async presence<T>(topic: string): Promise<readonly Member<T>[]> {
@@ -131,5 +139,15 @@ export abstract class ClientBase extends QueueClient {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** Puts the check in front of `publish`, which each kind of client implements itself. */
+  #checkPublications(checks: ContractChecks): void {
+    const unchecked = this.publish.bind(this)
+    const publish: typeof unchecked = async (topic, payload, ...rest) => {
+      checkName('a topic', topic)
+      await checks.publishing(topic, payload, () => unchecked(topic, payload, ...rest))
+    }
+    Object.assign(this, { publish })
   }
 }

@@ -155,7 +155,7 @@ export class NodeClient extends ClientBase {
   constructor(dial: Dial, options: ClientOptions) {
     checkOptions('connect', options)
     const env = options.env ?? createRealEnv({ log: consoleLog })
-    super(env, options.program)
+    super(env, options)
     this.#options = options
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS
     this.#env = env

@@ -3,13 +3,13 @@
  * they do over a connection. The node runs each frame directly: there is no socket and no credential.
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
-import { type ProgramName, parseJson } from '../wire/browser.ts'
+import { parseJson } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type { CallOptions } from './api.ts'
 import { encodeCall } from './call-frame.ts'
 import { ClientClosedError, RequestTimeoutError, TooManyPendingError } from './errors.ts'
 import type { Consumer } from './queue/consumer.ts'
-import { QueueClient } from './queue/queue-client.ts'
+import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 
 /** Runs the frame of a request, and passes its answer to `respond`. @returns abandons the request */
 export type RunFrame = (text: string, respond: (answer: string) => void) => () => void
@@ -45,8 +45,8 @@ export class InProcessClient extends QueueClient {
   #turn: { readonly startedMs: number; calls: number; readonly deferred: OpenCall[] } | undefined
   #state: 'open' | 'stopping' | 'closed' = 'open'
 
-  constructor(env: Env, program: ProgramName | undefined, run: RunFrame) {
-    super(env, program)
+  constructor(env: Env, options: ProgramOptions, run: RunFrame) {
+    super(env, options)
     this.#env = env
     this.#run = run
     this.#deadlines = new DeadlineQueue<OpenCall>({

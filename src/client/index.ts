@@ -7,8 +7,11 @@ import type { Client, ClientOptions, Functions } from './api.ts'
 import { connectWith } from './client.ts'
 import { connectClusterWith } from './cluster/cluster.ts'
 import type { ClusterClient, ClusterClientOptions } from './cluster/cluster-api.ts'
+import type { Api, WhereNamed } from './contract/api-types.ts'
+import type { Contract } from './contract/contract.ts'
+import type { TypedClient, TypedClusterClient } from './contract/typed-client.ts'
 
-export type { ResultStream } from '../base/index.ts'
+export type { ResultStream, StandardSchema } from '../base/index.ts'
 export {
   type Coordination,
   type HeldLease,
@@ -47,6 +50,8 @@ export {
   OutcomeUnknownError,
   RawJson,
   RpcError,
+  SchemaError,
+  type SchemaIssue,
   type TraceHop,
   type WaitFor,
   type WaitTarget,
@@ -89,6 +94,9 @@ export type {
   SummaryRedirect,
 } from './cluster/cluster-api.ts'
 export type { EndpointScore } from './cluster/endpoint-score.ts'
+export type { Api, WhereNamed } from './contract/api-types.ts'
+export { type Contract, defineContract } from './contract/contract.ts'
+export type { TypedClient, TypedClusterClient } from './contract/typed-client.ts'
 export { createClientCoordination } from './coordination.ts'
 export * from './errors.ts'
 export type { MessageHeaders } from './headers.ts'
@@ -117,14 +125,32 @@ export {
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
 
+/** Connects with the types of a contract, and checks events and queue messages against it. @throws TransportError */
+export function connect<C extends Contract>(
+  options: ClientOptions & { readonly contract: C },
+): Promise<TypedClient<C>>
+/** Connects with the types of an {@link Api}: `connect<Shop>(url)`. @throws TransportError */
+export function connect<A extends Api = never>(
+  target: WhereNamed<NoInfer<A>, string | ClientOptions>,
+): Promise<TypedClient<NoInfer<A>>>
 /** Connects to a node by `ws:` or `wss:` URL. @throws TransportError */
-export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>> {
-  return connectWith<F>(dialNativeWebSocket, typeof target === 'string' ? { url: target } : target)
+export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
+export function connect(target: string | ClientOptions): Promise<unknown> {
+  return connectWith(dialNativeWebSocket, typeof target === 'string' ? { url: target } : target)
 }
 
+/** Connects with the types of a contract, and checks events and queue messages against it. @throws NotConnectedError */
+export function connectCluster<C extends Contract>(
+  options: ClusterClientOptions & { readonly contract: C },
+): Promise<TypedClusterClient<C>>
+/** Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`. @throws NotConnectedError */
+export function connectCluster<A extends Api = never>(
+  options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
+): Promise<TypedClusterClient<NoInfer<A>>>
 /** Connects to a cluster by `ws:` or `wss:` URLs of some of its nodes. @throws NotConnectedError */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
-): Promise<ClusterClient<F>> {
-  return connectClusterWith<F>(dialNativeWebSocket, options)
+): Promise<ClusterClient<F>>
+export function connectCluster(options: ClusterClientOptions): Promise<unknown> {
+  return connectClusterWith(dialNativeWebSocket, options)
 }

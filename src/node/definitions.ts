@@ -102,6 +102,13 @@ export type SystemsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> = 
   Has<'coordination', Coordination, string | readonly string[]> &
   Has<'raft', Raft, string | readonly string[]>
 
+/** The same by name. */
+export type SwitchedOn<Q, C, L, P, M, R> = keyof SystemsWith<Q, C, L, P, M, R> & keyof NamedSystems
+
+export type QueuesOn = { readonly enableDefaultQueue: true }
+export type CacheOn = { readonly enableDefaultCache: true }
+export type CoordinationOn = { readonly coordinationMembers: string | readonly string[] }
+
 type Has<Name extends keyof NamedSystems, Given, On> = [Given] extends [On]
   ? { readonly [Key in Name]: NonNullable<NamedSystems[Key]> }
   : unknown

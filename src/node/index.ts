@@ -6,7 +6,17 @@
  * `web` serves on the port of a web server of the program.
  */
 
+export type { Contract } from '../client/for-nodes.ts'
 export * from '../settings/index.ts'
+export type {
+  CacheOn,
+  Flag,
+  NamedSystems,
+  QueuesOn,
+  SettingsWith,
+  SwitchedOn,
+  Urls,
+} from './definitions.ts'
 export {
   createNode,
   createNodeFromFile,
@@ -20,6 +30,7 @@ export type { WorkerFunction } from './placement/worker-pool.ts'
 export type { Machine } from './process/machine.ts'
 export type { StopOptions, StopStep } from './process/stop-on-signals.ts'
 export type { NodeQueues } from './program/program-queues.ts'
+export type { TypedNode } from './program/typed-node.ts'
 export { SubscriptionError } from './sessions/in-process-subscriptions.ts'
 export type { PublishMiddleware } from './sessions/publish-middleware.ts'
 export { TokenKeys } from './tokens/token-keys.ts'

@@ -45,6 +45,7 @@ export {
   Registry,
   type Selector,
 } from './functions/registry.ts'
+export { withCheckedArguments, withSchemas } from './functions/schemas.ts'
 export * from './functions/sharing.ts'
 export { type RpcSpec, type RpcSummary, summaryOf } from './functions/spec.ts'
 export { schemaOfType } from './functions/type-schema.ts'

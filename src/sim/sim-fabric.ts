@@ -6,6 +6,7 @@
  */
 import type { Env, Random } from '../base/index.ts'
 import {
+  type Contract,
   createNode,
   loadMonitoring,
   loadSystems,
@@ -69,6 +70,8 @@ export interface FabricOptions {
   readonly start?: boolean
   /** Throw from the operations that advance time as soon as there is a fault. Default true. */
   readonly throwOnFault?: boolean
+  /** Of all nodes and clients: see `defineContract`. */
+  readonly contract?: Contract | undefined
 }
 
 export interface CrashOptions {
@@ -332,6 +335,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     this.#world.note(place.host.name, `starts, instance ${incarnation.number}`)
     const started = inStep(incarnation, async () => {
       const node = await createNode(this.#settings(index), {
+        contract: this.#options.contract,
         env: incarnation.env,
         network: this.network.of(incarnation),
         ...(this.#options.monitored && { machine: place.machine }),

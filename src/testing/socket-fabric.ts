@@ -3,7 +3,13 @@
  * whom is decided here, where a node dials.
  */
 import { createRealEnv, silentLog } from '../base/index.ts'
-import { createNode, type Node, type NodeDeps, type SettingsInput } from '../node/index.ts'
+import {
+  type Contract,
+  createNode,
+  type Node,
+  type NodeDeps,
+  type SettingsInput,
+} from '../node/index.ts'
 import { agree } from '../sim/index.ts'
 import {
   type Connection,
@@ -25,6 +31,8 @@ export interface SocketFabricOptions {
   readonly start?: boolean
   /** Where log lines go, which diagnostics are on, and systems of your own. */
   readonly deps?: Pick<NodeDeps, 'environment' | 'logSink' | 'systems'>
+  /** Of all nodes: see `defineContract`. */
+  readonly contract?: Contract | undefined
 }
 
 export interface SocketFabric extends AsyncDisposable {
@@ -157,6 +165,7 @@ class RunningFabric implements SocketFabric {
     at.isCrashed = false
     const node = await createNode(this.#settings(index), {
       ...this.#options.deps,
+      contract: this.#options.contract,
       network: this.#networkOf(index),
     })
     this.#options.prepare?.(node, index)

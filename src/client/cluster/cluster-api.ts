@@ -37,6 +37,7 @@ type NodeOptions = Pick<
   | 'env'
   | 'program'
   | 'tracer'
+  | 'contract'
 >
 
 export interface ClusterClientOptions extends NodeOptions {

@@ -126,7 +126,7 @@ class ClusterNodesClient extends ClientBase {
     checkOptions('connectCluster', options)
     const { authToken, apiKey, tls, pendingMax, raiseRemoteFailures, tracer } = options
     const env = options.env ?? createRealEnv({ log: consoleLog })
-    super(env, options.program)
+    super(env, options)
     this.#env = env
     this.#log = env.log.scope('cluster')
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS

@@ -1,8 +1,9 @@
 /** What programs do with queues. It needs nothing but calls, so clients of a node, clients of a cluster and nodes themselves share it. */
 import type { Env } from '../../base/index.ts'
 import type { ProgramName } from '../../wire/browser.ts'
-import type { CallOptions } from '../api.ts'
+import type { CallOptions, ClientOptions } from '../api.ts'
 import { checkCallback, checkName, checkOptions } from '../check-options.ts'
+import type { ContractChecks } from '../contract/checks.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts'
 import { createQueueManagement } from './management.ts'
@@ -12,7 +13,11 @@ import type { QueuedMessage } from './queued-message.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
 
+export type ProgramOptions = Pick<ClientOptions, 'contract' | 'program'>
+
 export abstract class QueueClient {
+  /** Undefined: the program has no contract. */
+  readonly checks: ContractChecks | undefined
   readonly #env: Env
   readonly #program: ProgramName | undefined
   readonly #sendToQueue = createQueueSender((options, fun, ...args) =>
@@ -20,7 +25,8 @@ export abstract class QueueClient {
   )
   #queues: QueueManagement | undefined
 
-  constructor(env: Env, program: ProgramName | undefined) {
+  constructor(env: Env, { contract, program }: ProgramOptions) {
+    this.checks = contract?.createChecks(env)
     this.#env = env
     this.#program = program
   }
@@ -58,7 +64,8 @@ export abstract class QueueClient {
   async send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
     checkName('the name of a queue', queue)
     if (options !== undefined) checkOptions('send', options)
-    return this.#sendToQueue(queue, payload, options)
+    if (this.checks === undefined) return this.#sendToQueue(queue, payload, options)
+    return this.checks.sending(queue, payload, () => this.#sendToQueue(queue, payload, options))
   }
 
   /** Every new consumer passes here, so that a node can stop its own. */
@@ -70,6 +77,8 @@ export abstract class QueueClient {
     checkName('the name of a queue', queue)
     const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
     const deps = { env: this.#env, program: this.#program, call }
-    return new QueueConsumer(deps, queue, handle, options)
+    if (this.checks === undefined) return new QueueConsumer(deps, queue, handle, options)
+    const checked = this.checks.consuming(queue, handle as Handler<unknown>, options)
+    return new QueueConsumer<T>(deps, queue, ...checked)
   }
 }

@@ -9,6 +9,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRealEnv, type Env, memberAt, realClock } from '../../base/index.ts'
+import { type Api, type Contract, contractRule, type WhereNamed } from '../../client/for-nodes.ts'
 import {
   camelCase,
   type OperatorInput,
@@ -21,21 +22,40 @@ import {
 } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../system/index.ts'
 import { createDiagnostics, createLog } from '../../telemetry/index.ts'
+import { InvalidOptionError } from '../../wire/index.ts'
 import {
+  type CacheOn,
+  type CoordinationOn,
   type Flag,
   type NamedSystems,
   namedSystems,
+  type QueuesOn,
   type SettingsWith,
+  type SwitchedOn,
   type SystemsWith,
   type Urls,
 } from '../definitions.ts'
 import type { MetersDeps } from '../monitoring/meters.ts'
 import { loadStorage } from '../persistence/node-storage.ts'
 import { createStreamSink } from '../process/stream-sink.ts'
+import type { TypedNode } from '../program/typed-node.ts'
 import { type Declarations, declarationsOf, loadSystems } from '../wiring/declarations.ts'
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
 
+/** Prepares a node with the types of a contract, which it checks at run time. */
+export function createNode<
+  A extends Contract,
+  Q extends Flag,
+  C extends Flag,
+  L extends Flag,
+  P extends Flag,
+  M extends Urls,
+  R extends Urls,
+>(
+  input: SettingsWith<Q, C, L, P, M, R>,
+  deps: NodeDeps & { readonly contract: A },
+): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>>>
 /**
  * Prepares a node; nothing listens until `start`.
  * @throws SettingsError naming every unknown key and wrong value, InvalidOptionError for a system that can not be one
@@ -51,8 +71,42 @@ export function createNode<
   input?: SettingsWith<Q, C, L, P, M, R>,
   deps?: NodeDeps,
 ): Promise<Node & SystemsWith<Q, C, L, P, M, R>>
+// With one type argument given, the compiler infers no other. So overloads find out which of the common systems are on.
+export function createNode<A extends Api>(
+  input: SettingsInput & QueuesOn & CacheOn & CoordinationOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'queues' | 'cache' | 'coordination'>>
+export function createNode<A extends Api>(
+  input: SettingsInput & QueuesOn & CacheOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'queues' | 'cache'>>
+export function createNode<A extends Api>(
+  input: SettingsInput & QueuesOn & CoordinationOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'queues' | 'coordination'>>
+export function createNode<A extends Api>(
+  input: SettingsInput & CacheOn & CoordinationOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'cache' | 'coordination'>>
+export function createNode<A extends Api>(
+  input: SettingsInput & QueuesOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'queues'>>
+export function createNode<A extends Api>(
+  input: SettingsInput & CacheOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'cache'>>
+export function createNode<A extends Api>(
+  input: SettingsInput & CoordinationOn,
+  deps?: NodeDeps,
+): Promise<TypedNode<A, 'coordination'>>
+/** Prepares a node with the types of an {@link Api}: `createNode<Shop>(settings)`. */
+export function createNode<A extends Api>(
+  input?: SettingsInput,
+  deps?: NodeDeps,
+): Promise<TypedNode<A>>
 export function createNode(input?: SettingsInput, deps?: NodeDeps): Promise<Node>
-export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {}): Promise<Node> {
+export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {}): Promise<unknown> {
   const declarations = declarationsOf(deps.systems)
   const originOf: SettingOrigin = (path) =>
     (memberAt(input, ...path.map(camelCase)) ?? null) === null ? null : 'the program'
@@ -60,7 +114,16 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
 }
 
 /** The same by a settings file (`.toml`, `.json`) alone. @throws SettingsError naming the file and every problem in it */
-export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<Node> {
+export function createNodeFromFile<A extends Contract>(
+  file: string,
+  deps: NodeDeps & { readonly contract: A },
+): Promise<TypedNode<A>>
+export function createNodeFromFile<A extends Api = never>(
+  file: WhereNamed<NoInfer<A>, string>,
+  deps?: NodeDeps,
+): Promise<TypedNode<NoInfer<A>>>
+export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<Node>
+export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<unknown> {
   return createOperatedNode({ file }, deps)
 }
 
@@ -84,6 +147,9 @@ async function assemble(
   deps: NodeDeps,
 ): Promise<Node> {
   const { settings, warnings } = resolved
+  const { contract, machine, network } = deps
+  if (contract !== undefined && !contractRule.holds(contract))
+    throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
   await loadSystems(declarations.definitions, settings)
   if (deps.machine === undefined) await loadStorage(settings)
   // On a modelled network many nodes share a process: what is measured of it says nothing about one of them.
@@ -103,7 +169,6 @@ async function assemble(
       ? createRealEnv({ log: log.root, bind: AsyncLocalStorage.bind })
       : { ...deps.env, log: log.root }
   const diagnostics = createDiagnostics({ environment: deps.environment ?? process.env, log })
-  const { machine, network } = deps
   const createMeters = meters && ((given: MetersDeps) => new meters.Meters(given))
   return withNamedSystems(
     new RunningNode({
@@ -117,6 +182,7 @@ async function assemble(
       network,
       machine,
       createMeters,
+      contract,
     }),
   )
 }

@@ -2,7 +2,7 @@
 
 import type { Server } from 'node:net'
 import type { Env, Presence } from '../../base/index.ts'
-import type { Client } from '../../client/for-nodes.ts'
+import type { Client, Contract } from '../../client/for-nodes.ts'
 import type { ListedPeer } from '../../fabric/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
 import type { Call, CallMiddleware, FunctionOptions } from '../../rpc/index.ts'
@@ -39,10 +39,14 @@ export interface NodeDeps {
   readonly environment?: Readonly<Record<string, string | undefined>>
   /** Systems of your own, which the node runs beside its queues and discovery. */
   readonly systems?: readonly SystemDefinition[]
+  /** Types the node, and checks its arguments, events and queue messages: see `defineContract`. */
+  readonly contract?: Contract | undefined
 }
 
 export interface Node extends NamedSystems, Presence {
   readonly settings: Settings
+  /** This node without the types of its API: any name, any payload. */
+  readonly untyped: Node
   /** ULID of this run. */
   readonly instanceId: string
   /** The node id, `ws://host:port`; known once the port is, at the latest after {@link start}. */
@@ -71,7 +75,11 @@ export interface Node extends NamedSystems, Presence {
   use(middleware: CallMiddleware): void
   /** Hooks around every publication of a client. */
   usePublish(middleware: PublishMiddleware): void
-  /** Publishes on this node; the number of subscriptions that got the message. */
+  /**
+   * Publishes on this node; the number of subscriptions that got the message. If the event has to wait for an asynchronous schema of the contract,
+   * the number is 0, and an invalid event is logged.
+   * @throws SchemaError
+   */
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number
   /** In-process subscription; the function returned ends it. What `receive` throws, or rejects with, is logged. */
   subscribe<T = unknown>(

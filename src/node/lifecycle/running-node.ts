@@ -8,7 +8,7 @@ import {
   type PresenceEvent,
   type PresenceWatch,
 } from '../../base/index.ts'
-import type { InProcessClient } from '../../client/for-nodes.ts'
+import type { Contract, ContractChecks, InProcessClient } from '../../client/for-nodes.ts'
 import { FunctionConflictError, type ListedPeer } from '../../fabric/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
 import {
@@ -17,6 +17,8 @@ import {
   type FunctionOptions,
   forNodes,
   RegistrationError,
+  withCheckedArguments,
+  withSchemas,
 } from '../../rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../system/index.ts'
@@ -94,6 +96,7 @@ export interface NodeInit extends Omit<HostDeps, 'nodeId' | 'tracer'> {
   readonly log: Log
   /** Undefined: real sockets. */
   readonly network: Network | undefined
+  readonly contract: Contract | undefined
 }
 
 export class RunningNode implements Omit<Node, keyof NamedSystems> {
@@ -154,7 +157,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       log: env.log,
     })
     this.#ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId)
-    this.#client = createProgramClient(host, init.network === undefined)
+    this.#client = createProgramClient(host, init.network === undefined, init.contract)
     const queues = this.system(queueSystem)
     this.queues = queues && programQueues(queues, this.#client)
     const own = builtins(
@@ -195,9 +198,16 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#listeners.urls
   }
 
-  register(name: string, target: unknown, options: FunctionOptions = {}): void {
+  get untyped(): Node {
+    return this as unknown as Node
+  }
+
+  register(name: string, target: unknown, given: FunctionOptions = {}): void {
+    const { functions = {} } = this.#init.contract ?? {}
+    const schemas = Object.hasOwn(functions, name) ? functions[name] : undefined
+    const options = schemas === undefined ? given : withSchemas(given, schemas, target)
     const described = describeFunction(name, this.#runnable(name, target), options, specDigest)
-    const fn = this.#host.systems.wrap(described, options)
+    const fn = withCheckedArguments(this.#host.systems.wrap(described, options))
     const running = this.#fabric
     const conflict = running?.fabric.catalog.functionConflict(fn.name, fn.functionId)
     if (conflict !== undefined) throw new FunctionConflictError(conflict)
@@ -239,7 +249,17 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
-    return this.#host.publications.own(topic, payload, headers)
+    const { checks } = this.#client
+    if (checks === undefined) return this.#host.publications.own(topic, payload, headers)
+    return this.#publishChecked(checks, topic, payload, headers)
+  }
+
+  #publishChecked(checks: ContractChecks, ...event: Parameters<Node['publish']>): number {
+    const [topic, payload] = event
+    const outcome = checks.publishing(topic, payload, () => this.#host.publications.own(...event))
+    if (typeof outcome === 'number') return outcome
+    outcome.catch((error: unknown) => checks.skipped(this.settings.name, error))
+    return 0
   }
 
   subscribe<T>(
@@ -248,7 +268,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     options?: OwnSubscribeOptions,
   ): () => void {
     const joining = options && joiningOf(this.#env, this.#host.presence, options)
-    return subscribeProgram(this.#host, patterns, receive, joining)
+    const checked = this.#client.checks?.receiving(receive) ?? receive
+    return subscribeProgram(this.#host, patterns, checked, joining)
   }
 
   async presence<T>(topic: string): Promise<readonly Member<T>[]> {

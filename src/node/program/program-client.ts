@@ -1,6 +1,6 @@
 /** The senders and consumers of the program in which a node runs, and how they end with the node. */
 import { counted, type Env, LinkedList, withTimeLimit } from '../../base/index.ts'
-import { InProcessClient, type RunFrame } from '../../client/for-nodes.ts'
+import { type Contract, InProcessClient, type RunFrame } from '../../client/for-nodes.ts'
 import { ownProgram } from '../../client-program.ts'
 import { ownCaller } from '../../rpc/index.ts'
 import { decodeRpcRequest, parseFrame } from '../../wire/index.ts'
@@ -13,6 +13,7 @@ const HANDLER_SECONDS_MIN = 30
 export function createProgramClient(
   { env, executor, settings }: Pick<NodeHost, 'env' | 'executor' | 'settings'>,
   isReal: boolean,
+  contract: Contract | undefined,
 ): InProcessClient {
   const caller = ownCaller(settings.clusterId)
   const run: RunFrame = (text, respond) => {
@@ -21,7 +22,7 @@ export function createProgramClient(
     executor.execute(decodeRpcRequest(parseFrame(text), text), source, respond)
     return () => executor.abandon(source)
   }
-  return new InProcessClient(env, isReal ? ownProgram() : undefined, run)
+  return new InProcessClient(env, { contract, program: isReal ? ownProgram() : undefined }, run)
 }
 
 /** Stops the consumers, and waits for their running handlers: for `drainSeconds`, or 30 s if that is longer. Never rejects. */

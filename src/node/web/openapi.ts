@@ -27,6 +27,7 @@ const FAILURES = {
   401: 'The token is missing or unknown',
   403: 'The token may not call the function',
   413: 'The body is too large',
+  422: 'An argument does not fit its schema',
   503: 'No node can run the function now. It has not run',
   504: 'The function did not end in time',
   default: 'The function failed',
@@ -57,7 +58,7 @@ function operationOf({ fun, spec }: Operation): object {
     { description, content: json({ $ref: '#/components/schemas/Error' }) },
   ])
   const parameters = spec?.parameters ?? []
-  const result = spec === undefined ? {} : schemaOfType(spec.return_spec.type_spec)
+  const result = spec === undefined ? {} : schemaOf(spec.return_spec, `${fun}:result`)
   return {
     operationId: fun,
     summary: spec?.doc.summary ?? fun,
@@ -65,7 +66,7 @@ function operationOf({ fun, spec }: Operation): object {
     tags: spec?.namespace ? [spec.namespace] : undefined,
     requestBody: {
       required: parameters.some(({ required }) => required),
-      content: json(argumentsSchema(parameters)),
+      content: json(argumentsSchema(fun, parameters)),
     },
     responses: {
       200: { description: spec?.return_spec.doc || 'The result', content: json(result) },
@@ -75,32 +76,42 @@ function operationOf({ fun, spec }: Operation): object {
 }
 
 /** An object of named arguments where each parameter has a name; else an array. */
-function argumentsSchema(parameters: readonly Parameter[]): Schema {
+function argumentsSchema(fun: string, parameters: readonly Parameter[]): Schema {
   const isPositional = ({ kind }: Parameter) =>
     kind === 'positional_only' || kind === 'var_positional'
   if (parameters.length === 0) return { type: 'array', items: {} }
-  if (parameters.some(isPositional)) return positionalSchema(parameters)
+  if (parameters.some(isPositional)) return positionalSchema(fun, parameters)
   const named = parameters.filter(({ kind }) => kind !== 'var_keyword')
   return {
     type: 'object',
-    properties: Object.fromEntries(named.map((one) => [one.name, parameterSchema(one)])),
+    properties: Object.fromEntries(named.map((one) => [one.name, parameterSchema(fun, one)])),
     required: named.filter(({ required }) => required).map(({ name }) => name),
     additionalProperties: named.length < parameters.length,
   }
 }
 
-function positionalSchema(parameters: readonly Parameter[]): Schema {
+function positionalSchema(fun: string, parameters: readonly Parameter[]): Schema {
   const fixed = parameters.filter(({ kind }) => kind.startsWith('positional_'))
   return {
     type: 'array',
-    prefixItems: fixed.length > 0 ? fixed.map(parameterSchema) : undefined,
+    prefixItems: fixed.length > 0 ? fixed.map((one) => parameterSchema(fun, one)) : undefined,
     minItems: fixed.filter(({ required }) => required).length,
     items: parameters.some(({ kind }) => kind === 'var_positional') ? {} : false,
   }
 }
 
-function parameterSchema({ default: { json_value }, doc, type_spec }: Parameter): Schema {
-  return { description: doc || undefined, default: json_value, ...schemaOfType(type_spec) }
+function parameterSchema(fun: string, parameter: Parameter): Schema {
+  const { default: given, doc, name } = parameter
+  const schema = schemaOf(parameter, `${fun}:parameter:${name}`)
+  return { description: doc || undefined, default: given.json_value, ...schema }
+}
+
+/** @param place unique in the document */
+function schemaOf({ json_schema, type_spec }: RpcSpec['return_spec'], place: string): Schema {
+  if (json_schema === undefined) return schemaOfType(type_spec)
+  // Its references begin at its own root. Without an `$id` they would begin at that of the document.
+  const hasReferences = JSON.stringify(json_schema).includes('"$ref"')
+  return hasReferences ? { $id: `urn:mpreg:${encodeURI(place)}`, ...json_schema } : json_schema
 }
 
 function json(schema: Schema): object {

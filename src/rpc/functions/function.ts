@@ -1,6 +1,7 @@
 /** Builds the functions that the registry holds from what a user passes to `register`. */
 import {
   formatVersion,
+  isStandardSchema,
   listedNames,
   type OptionRules,
   optionProblem,
@@ -51,11 +52,12 @@ export interface FunctionOptions {
   readonly doc?: DocInit
   readonly examples?: readonly ExampleInit[]
   /**
-   * Parameters in order, each a type word or a JSON Schema; a call that does not fit them is refused. Without this, the names are read from the
+   * Parameters in order, each a type word, a JSON Schema or a Standard Schema (zod, valibot, arktype); a call that does not fit them is refused. Without this, the names are read from the
    * function's source and JavaScript's rules hold: a missing argument is `undefined`, a surplus one is ignored.
    */
   readonly params?: Readonly<Record<string, ParameterInit>>
-  readonly returns?: TypeInit
+  /** Documents the result, which is not checked. */
+  readonly returns?: TypeInit | undefined
   /** Pass the running call (signal, deadline, caller) as first argument. Not for worker functions. */
   readonly withCall?: boolean
   /**
@@ -146,6 +148,7 @@ export function describeFunction(
       namespace,
       parameters: parameters ?? [],
       returns: typeSpecOf(options.returns),
+      resultSchema: isStandardSchema(options.returns) ? options.returns : undefined,
       doc: options.doc,
       resources: [...resources],
       tags,

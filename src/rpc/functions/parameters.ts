@@ -4,7 +4,13 @@
  * A Python caller may pass `add(1, b=2)`. JavaScript has no keyword arguments, so they are placed by parameter name. Errors use Python's wording,
  * since callers of both languages meet them.
  */
-import { counted } from '../../base/index.ts'
+import {
+  counted,
+  isStandardSchema,
+  isThenable,
+  jsonSchemaOf,
+  type StandardSchema,
+} from '../../base/index.ts'
 import { parseJson, RawJson } from '../../wire/index.ts'
 import { ANY, accepts, type TypeInit, type TypeSpec, typeSpecOf } from './type-spec.ts'
 
@@ -15,7 +21,7 @@ export type ParameterKind =
   | 'keyword_only'
   | 'var_keyword'
 
-/** One declared parameter: a type word (`int`, `list[str]`), or a JSON Schema with `default` and `description`. */
+/** One declared parameter: a type word (`int`, `list[str]`), a JSON Schema with `default` and `description`, or a Standard Schema. */
 export type ParameterInit =
   | TypeInit
   | {
@@ -33,6 +39,10 @@ export interface Parameter {
   readonly hasDefault: boolean
   readonly default: unknown
   readonly doc: string
+  /** Checks the argument in place of `type`, also a missing one. */
+  readonly schema?: StandardSchema
+  /** Of a schema that takes `undefined` and no null: JSON has turned the `undefined` of a caller into null. */
+  readonly nullMeansMissing?: boolean
 }
 
 /** Arguments that do not fit the parameters, or have the wrong type. */
@@ -47,6 +57,7 @@ export function declaredParameters(
   own: readonly Parameter[] = [],
 ): Parameter[] {
   return Object.entries(init).map(([name, given], index) => {
+    if (isStandardSchema(given)) return schemaParameter(name, given)
     const whole =
       typeof given === 'object'
         ? (given as { kind?: ParameterKind; default?: unknown; doc?: string; description?: string })
@@ -70,6 +81,34 @@ export function declaredParameters(
       doc: whole.doc ?? whole.description ?? '',
     }
   })
+}
+
+function schemaParameter(name: string, schema: StandardSchema): Parameter {
+  const isOptional = acceptsAtOnce(schema, undefined)
+  const description = jsonSchemaOf(schema)?.description
+  return {
+    name,
+    kind: 'positional_or_keyword',
+    type: typeSpecOf(schema),
+    required: !isOptional,
+    hasDefault: false,
+    default: undefined,
+    doc: typeof description === 'string' ? description : '',
+    schema,
+    nullMeansMissing: isOptional && !acceptsAtOnce(schema, null),
+  }
+}
+
+/** False also if the schema throws, or answers later. */
+function acceptsAtOnce(schema: StandardSchema, value: unknown): boolean {
+  try {
+    const verdict = schema['~standard'].validate(value)
+    if (!isThenable(verdict)) return verdict.issues === undefined
+    verdict.then(undefined, () => {})
+    return false
+  } catch {
+    return false
+  }
 }
 
 /**
@@ -273,21 +312,21 @@ function argumentOf(
   args: readonly unknown[],
   left: Map<string, unknown>,
 ): unknown {
-  const { name, type } = parameter
+  const { name, schema, type } = parameter
   const index = positional.indexOf(parameter)
   const isPositional = index >= 0 && index < args.length
   const isKeyword = parameter.kind !== 'positional_only' && left.has(name)
   if (isPositional && isKeyword)
     throw new ArgumentError(`${fun}() got multiple values for argument '${name}'`)
   if (!isPositional && !isKeyword) {
-    if (parameter.required && isDeclared) return MISSING
+    if (parameter.required && isDeclared && schema === undefined) return MISSING
     const { default: value } = parameter
     // The function may change what it gets.
     return typeof value === 'object' && value !== null ? structuredClone(value) : value
   }
   const value = isPositional ? args[index] : left.get(name)
   if (!isPositional) left.delete(name)
-  if (accepts(type, value)) return value
+  if (schema !== undefined || accepts(type, value)) return value
   throw new ArgumentError(
     `${fun}() argument '${name}' must be ${type.display}, got ${describe(value)}`,
   )

@@ -1,4 +1,5 @@
 /** The published description of a function: shown by `rpc_list` and `rpc_describe`, and part of its catalog entry. */
+import { jsonSchemaOf, type StandardSchema } from '../../base/index.ts'
 import type { FunctionIdentity } from '../../wire/index.ts'
 import type { Parameter, ParameterKind } from './parameters.ts'
 import type { TypeSpec } from './type-spec.ts'
@@ -27,7 +28,12 @@ export interface SpecDoc {
   readonly return_doc: string
 }
 
-export interface SpecParameter {
+/** Extra field where a Standard Schema declares the type, and its library offers JSON Schema. */
+interface Described {
+  readonly json_schema?: Readonly<Record<string, unknown>>
+}
+
+export interface SpecParameter extends Described {
   readonly name: string
   readonly kind: ParameterKind
   readonly type_spec: TypeSpec
@@ -45,7 +51,7 @@ export interface RpcSpec {
   readonly namespace: string
   readonly doc: SpecDoc
   readonly parameters: readonly SpecParameter[]
-  readonly return_spec: { readonly type_spec: TypeSpec; readonly doc: string }
+  readonly return_spec: { readonly type_spec: TypeSpec; readonly doc: string } & Described
   readonly resources: readonly string[]
   readonly tags: readonly string[]
   readonly scope: string
@@ -73,6 +79,7 @@ interface SpecParts
   extends Omit<RpcSpec, 'doc' | 'parameters' | 'return_spec' | 'spec_version' | 'spec_digest'> {
   readonly parameters: readonly Parameter[]
   readonly returns: TypeSpec
+  readonly resultSchema?: StandardSchema | undefined
   readonly doc: DocInit | undefined
 }
 
@@ -96,8 +103,13 @@ export function buildSpec(
         ? { has_default: true, encoding: 'json', json_value: p.default }
         : { has_default: false, encoding: 'none' },
       doc: docOf.get(p.name) ?? p.doc,
+      ...described(p.schema),
     })),
-    return_spec: { type_spec: parts.returns, doc: doc.return_doc },
+    return_spec: {
+      type_spec: parts.returns,
+      doc: doc.return_doc,
+      ...described(parts.resultSchema),
+    },
     resources: [...parts.resources].sort(),
     tags: [...parts.tags].sort(),
     scope: parts.scope,
@@ -111,6 +123,11 @@ export function buildSpec(
     spec_version: '1',
   }
   return { ...spec, parameters: spec.parameters.map(withoutNullDefault), spec_digest: digest(spec) }
+}
+
+function described(schema: StandardSchema | undefined): Described {
+  const json_schema = schema && jsonSchemaOf(schema)
+  return json_schema === undefined ? {} : { json_schema }
 }
 
 /** The digest covers a default of null; the published spec leaves the null out, like every empty field. */

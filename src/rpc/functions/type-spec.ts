@@ -1,8 +1,8 @@
 /** Types of parameters and results, in the vocabulary that all nodes of a mixed cluster read: `int`, `list[str]`, `float | None`. */
-import { isObject } from '../../base/index.ts'
+import { isObject, isStandardSchema, jsonSchemaOf, type StandardSchema } from '../../base/index.ts'
 
-/** A type word, or a JSON Schema (which a TypeBox type is). */
-export type TypeInit = string | JsonSchema
+/** A type word, a JSON Schema (which a TypeBox type is), or a Standard Schema. */
+export type TypeInit = string | JsonSchema | StandardSchema
 
 export interface JsonSchema {
   readonly type?: string | readonly string[]
@@ -56,6 +56,7 @@ const GENERICS: ReadonlyMap<string, string> = new Map([
 
 export function typeSpecOf(init: TypeInit | undefined): TypeSpec {
   if (init === undefined) return ANY
+  if (isStandardSchema(init)) return typeSpecOf(jsonSchemaOf(init))
   if (typeof init !== 'string') return fromDisplay(displayOf(init))
   const display = onTheWire(init)
   // A type that needs no translation keeps its text, spaces included, so that its function keeps its digest.

@@ -3,6 +3,7 @@
  * turns such a value into the error that it describes.
  */
 import { RPC_CODES, RpcError, type RpcErrorObject } from '../errors.ts'
+import { schemaErrorIn } from '../schema-error.ts'
 
 interface Failure {
   readonly error?: unknown
@@ -73,5 +74,5 @@ function cut(text: string): string {
 
 /** The error that another node answered with, as it is thrown here. */
 export function answeredError(object: RpcErrorObject): RpcError {
-  return new RpcError(object, messageWithCause(object))
+  return schemaErrorIn(object) ?? new RpcError(object, messageWithCause(object))
 }

@@ -1,0 +1,45 @@
+/** The members of Standard Schema and Standard JSON Schema, version 1, that this package uses (https://standardschema.dev). */
+
+/** A schema of zod, valibot, arktype or any other library that implements Standard Schema. */
+export interface StandardSchema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly version: 1
+    readonly validate: (value: unknown) => SchemaVerdict<Output> | Promise<SchemaVerdict<Output>>
+    /** Only the compiler reads it. */
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined
+  }
+}
+
+export type SchemaVerdict<Output = unknown> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly ReportedIssue[] }
+
+export interface ReportedIssue {
+  readonly message: string
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
+}
+
+type JsonObject = Readonly<Record<string, unknown>>
+
+interface JsonSchemaSource {
+  readonly jsonSchema?: { input(options: { readonly target: string }): JsonObject }
+}
+
+/** Schemas of arktype are functions. */
+export function isStandardSchema(value: unknown): value is StandardSchema {
+  return (
+    typeof (value as Partial<StandardSchema> | undefined)?.['~standard']?.validate === 'function'
+  )
+}
+
+/** What a schema accepts, as JSON Schema 2020-12; undefined if its library offers none, or can not express this one. */
+export function jsonSchemaOf(schema: StandardSchema): JsonObject | undefined {
+  const { jsonSchema } = schema['~standard'] as JsonSchemaSource
+  try {
+    if (jsonSchema === undefined) return undefined
+    const { $schema, ...described } = jsonSchema.input({ target: 'draft-2020-12' })
+    return JSON.parse(JSON.stringify(described)) as JsonObject
+  } catch {
+    return undefined
+  }
+}

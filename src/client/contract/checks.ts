@@ -1,0 +1,132 @@
+/** Checks the events and queue messages of one client or node against a contract, as they leave and as they arrive. */
+import {
+  type Clock,
+  describeThrown,
+  type Env,
+  isStandardSchema,
+  isThenable,
+  type LogScope,
+  matchesTopicGlob,
+  type StandardSchema,
+} from '../../base/index.ts'
+import { conform, encodeJson, parseJson, SchemaError } from '../../wire/browser.ts'
+import type { ConsumeOptions } from '../queue/consumer.ts'
+import type { QueuedMessage } from '../queue/queued-message.ts'
+import type { Message } from '../topics/subscription.ts'
+import { InOrder } from './in-order.ts'
+import type { ContractSchemas } from './schemas.ts'
+
+type Handler = (message: QueuedMessage) => unknown
+
+/** Between two log lines about skipped events: a faulty publisher sends many. */
+const LOG_INTERVAL_MS = 10_000
+
+export class ContractChecks {
+  readonly #clock: Clock
+  readonly #log: LogScope
+  readonly #queues: ReadonlyMap<string, StandardSchema>
+  readonly #topics: ReadonlyMap<string, StandardSchema>
+  /** The keys of topics with wildcards, in the order of the contract. */
+  readonly #patterns: readonly (readonly [string, StandardSchema])[]
+  readonly #outgoing = new InOrder()
+  #eventsSkipped = 0
+  #quietUntilMs = Number.NEGATIVE_INFINITY
+
+  constructor(env: Pick<Env, 'clock' | 'log'>, { queues = {}, topics = {} }: ContractSchemas) {
+    this.#clock = env.clock
+    this.#log = env.log.scope('client.api')
+    this.#queues = new Map(
+      Object.entries(queues).map(([name, entry]) => [
+        name,
+        isStandardSchema(entry) ? entry : entry.payload,
+      ]),
+    )
+    this.#topics = new Map(Object.entries(topics))
+    this.#patterns = Object.entries(topics).filter(([key]) => /[*#]/.test(key))
+  }
+
+  /** Calls `send` if the payload fits its queue. @throws SchemaError, EncodingError */
+  sending<T>(queue: string, payload: unknown, send: () => T): T | Promise<T> {
+    return this.#leaving(this.#queues.get(queue), payload, `message for queue ${queue}`, send)
+  }
+
+  /** Calls `publish` if the payload fits its topic. @throws SchemaError, EncodingError */
+  publishing<T>(topic: string, payload: unknown, publish: () => T): T | Promise<T> {
+    return this.#leaving(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
+  }
+
+  /** The handler and options of a consumer that checks each message first, and gives up those that do not fit. */
+  consuming(queue: string, handle: Handler, options: ConsumeOptions): [Handler, ConsumeOptions] {
+    const schema = this.#queues.get(queue)
+    if (schema === undefined) return [handle, options]
+    // A SchemaError of the handler is about something else, and a schema that throws may work next time: both are retried.
+    const invalid = new WeakSet<QueuedMessage>()
+    const check: Handler = async (message) => {
+      try {
+        const { value } = await conform(schema, message.payload, 'payload', `message of ${queue}`)
+        Object.assign(message, { payload: value })
+      } catch (error) {
+        if (error instanceof SchemaError) invalid.add(message)
+        throw error
+      }
+      return handle(message)
+    }
+    const backoff: ConsumeOptions['backoff'] = (attempt, error, message) =>
+      invalid.has(message) ? false : options.backoff?.(attempt, error, message)
+    return [check, { ...options, backoff }]
+  }
+
+  /** A receiver that passes valid events to `receive`, in their order, and skips the others. */
+  receiving<M extends Message>(receive: (message: M) => unknown): (message: M) => unknown {
+    const order = new InOrder()
+    return (message) => {
+      const { headers, payload, topic } = message
+      const schema = this.#schemaOf(topic)
+      const check = () =>
+        schema ? conform(schema, payload, 'payload', `event on ${topic}`) : { value: payload }
+      let isPassedOn = false
+      const skip = (error: unknown): void => {
+        // The subscription reports what its receiver throws.
+        if (isPassedOn) throw error
+        this.skipped(message.publisher, error)
+      }
+      try {
+        const outcome = order.run(check, ({ value }) => {
+          isPassedOn = true
+          return receive({ ...message, headers, payload: value })
+        })
+        return isThenable(outcome) ? outcome.then(undefined, skip) : outcome
+      } catch (error) {
+        return skip(error)
+      }
+    }
+  }
+
+  /** Counts an event that failed its check where no caller can get the error, and logs it unless another was logged just now. */
+  skipped(publisher: string, error: unknown): void {
+    this.#eventsSkipped++
+    const nowMs = this.#clock.monotonic()
+    if (nowMs < this.#quietUntilMs) return
+    this.#quietUntilMs = nowMs + LOG_INTERVAL_MS
+    this.#log.warn(
+      `an event of ${publisher} is skipped (${this.#eventsSkipped} so far): ${describeThrown(error).message}`,
+    )
+  }
+
+  #leaving<T>(
+    schema: StandardSchema | undefined,
+    payload: unknown,
+    what: string,
+    pass: () => T,
+  ): T | Promise<T> {
+    // What the receiver will check is the JSON form: a Date, for example, arrives as a text.
+    const check = () =>
+      schema ? conform(schema, parseJson(encodeJson(payload)), 'payload', what) : { value: payload }
+    return this.#outgoing.run(check, pass)
+  }
+
+  #schemaOf(topic: string): StandardSchema | undefined {
+    const exact = this.#topics.get(topic)
+    return exact ?? this.#patterns.find(([key]) => matchesTopicGlob(key, topic))?.[1]
+  }
+}

@@ -1,0 +1,81 @@
+/** A contract: the schemas of functions, topics and queues, as one value that all programs of a fabric import. */
+import {
+  type Env,
+  isStandardSchema,
+  optionProblem,
+  optionRules,
+  type StandardSchema,
+} from '../../base/index.ts'
+import { InvalidOptionError } from '../../wire/browser.ts'
+import { ContractChecks } from './checks.ts'
+import type { ContractSchemas } from './schemas.ts'
+
+/** What {@link defineContract} returns. */
+export interface Contract extends ContractSchemas {
+  /** The checks of one client or node. They come with the contract, so that a bundle without one has none of their code. */
+  readonly createChecks: (env: Pick<Env, 'clock' | 'log'>) => ContractChecks
+}
+
+const schema = {
+  holds: isStandardSchema,
+  wanted: 'a Standard Schema, such as one of zod, valibot or arktype',
+}
+const schemas = {
+  holds: (value: unknown) => Array.isArray(value) && value.every(isStandardSchema),
+  wanted: 'a list with a Standard Schema for each parameter',
+}
+const { object } = optionRules
+
+/**
+ * Gives nodes and clients their types, and has them check at run time what the compiler can not: what other programs send.
+ * - The node that has a function checks its arguments. The caller gets a `SchemaError`.
+ * - `send` and `publish` fail with a `SchemaError`, and send nothing.
+ * - A consumer makes an invalid message a dead letter, without retries. A subscriber skips an invalid event, and logs it.
+ *
+ * Values travel as JSON, as their sender gave them. Receivers get what the schema makes of them, with its defaults and transformations.
+ * Results and names that the contract does not have are not checked.
+ *
+ * @example
+ * const shop = defineContract({
+ *   functions: { 'prices.quote': { params: [z.string()], returns: z.number() } },
+ *   topics: { 'orders.*': order },
+ *   queues: { mails: mail, invoices: { payload: order, result: invoice } },
+ * })
+ * const node = await createNode({ port: 7400 }, { contract: shop })
+ * const client = await connect({ url: node.url, contract: shop })
+ * @throws InvalidOptionError
+ */
+export function defineContract<const S extends ContractSchemas>(
+  given: S,
+): S & Pick<Contract, 'createChecks'> {
+  demand('a contract', given, { functions: object, topics: object, queues: object })
+  const { functions = {}, queues = {}, topics = {} } = given as ContractSchemas
+  for (const [name, entry] of Object.entries(functions))
+    demand(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
+  for (const [name, entry] of Object.entries(queues))
+    if (!isStandardSchema(entry))
+      demand(`queue '${name}'`, entry, { payload: schema, result: schema }, 'payload')
+  for (const [key, entry] of Object.entries(topics)) checkTopic(key, entry)
+  return { ...given, createChecks: (env) => new ContractChecks(env, given) }
+}
+
+/** @throws InvalidOptionError */
+function demand(
+  what: string,
+  given: object,
+  rules: Parameters<typeof optionProblem>[2],
+  needed?: string,
+): void {
+  if (needed !== undefined && (given as Record<string, unknown>)?.[needed] === undefined)
+    throw new InvalidOptionError(`${what} needs '${needed}': ${rules[needed]?.wanted}`)
+  const problem = optionProblem(what, given, rules)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+}
+
+/** @throws InvalidOptionError */
+function checkTopic(key: string, entry: StandardSchema): void {
+  if (!isStandardSchema(entry))
+    throw new InvalidOptionError(`topic '${key}' needs ${schema.wanted}`)
+  if (key.split('.').some((word) => word.length > 1 && /[*#]/.test(word)))
+    throw new InvalidOptionError(`topic '${key}': * and # stand for whole words, as in orders.*`)
+}

@@ -1,0 +1,108 @@
+/** Clients whose names and payloads follow from an {@link Api}. They are the same objects as other clients: only the compiler sees a difference. */
+import type {
+  Member,
+  PresenceEvent,
+  PresenceWatch,
+  WatchPresenceOptions,
+} from '../../base/index.ts'
+import type { Client } from '../api.ts'
+import type { ClusterClient, Repeatable } from '../cluster/cluster-api.ts'
+import type { MessageHeaders } from '../headers.ts'
+import type { Batch, ConsumeBatchOptions } from '../queue/batch-consumer.ts'
+import type { ConsumeOptions, Consumer } from '../queue/consumer.ts'
+import type { QueueManagement } from '../queue/management-api.ts'
+import type { SendOptions } from '../queue/queue-sender.ts'
+import type { QueuedMessage } from '../queue/queued-message.ts'
+import type { Message, MessageOf, SubscribeOptions, Subscription } from '../topics/subscription.ts'
+import type {
+  ConsumedPayload,
+  FunctionsOf,
+  HandlerResult,
+  KnownPattern,
+  MessageFor,
+  PublishedPayload,
+  QueueName,
+  SentPayload,
+  SentPayloads,
+  TopicName,
+} from './api-types.ts'
+
+/** Of clients and nodes alike. {@link Client} describes the methods. */
+export interface TypedQueueMethods<A> {
+  /** See {@link Client.send}. */
+  send<Q extends QueueName<A>>(
+    queue: Q,
+    payload: SentPayload<A, Q>,
+    options?: SendOptions,
+  ): Promise<string>
+  /** See {@link Client.consume}. */
+  consume<Q extends QueueName<A>>(
+    queue: Q,
+    handle: (message: QueuedMessage<ConsumedPayload<A, Q>>) => HandlerResult<A, Q>,
+    options?: ConsumeOptions,
+  ): Consumer
+  /** See {@link Client.consumeBatch}. */
+  consumeBatch<Q extends QueueName<A>>(
+    queue: Q,
+    handle: (messages: QueuedMessage<ConsumedPayload<A, Q>>[], batch: Batch) => unknown,
+    options?: ConsumeBatchOptions,
+  ): Consumer
+}
+
+/** Of clients and nodes alike. The type argument is what members pass as `presence`. */
+export interface TypedPresence<A> {
+  /** See {@link Presence.presence}. */
+  presence<T = unknown>(topic: TopicName<A>): Promise<readonly Member<T>[]>
+  /** See {@link Presence.watchPresence}. */
+  watchPresence<T = unknown>(
+    topic: TopicName<A>,
+    receive: (event: PresenceEvent<T>) => unknown,
+    options?: WatchPresenceOptions,
+  ): Promise<PresenceWatch<T>>
+}
+
+interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
+  readonly queues: QueueManagement<SentPayloads<A>>
+  /** See {@link Client.subscribe}. */
+  subscribe<P extends string>(
+    patterns: KnownPattern<A, P> | readonly KnownPattern<A, P>[],
+    receive: (message: MessageFor<A, P, Message>) => void,
+    options?: SubscribeOptions,
+  ): Promise<Subscription>
+  /** See {@link Client.messages}. */
+  messages<P extends string>(
+    patterns: KnownPattern<A, P> | readonly KnownPattern<A, P>[],
+    options?: SubscribeOptions & { readonly queueMax?: number | undefined },
+  ): AsyncIterableIterator<MessageFor<A, P, Message>>
+  /** See {@link Client.publishWithReply}. */
+  publishWithReply<T extends TopicName<A>, Reply = unknown>(
+    topic: T,
+    payload: PublishedPayload<A, T>,
+    options?: { headers?: MessageHeaders | undefined; timeoutMs?: number | undefined },
+  ): Promise<MessageOf<Reply>>
+}
+
+type Retyped = keyof TypedMethods<unknown> | 'publish'
+
+/** What `connect<Shop>()` returns. `untyped` takes any name. */
+export interface TypedClient<A> extends Omit<Client<FunctionsOf<A>>, Retyped>, TypedMethods<A> {
+  /** See {@link Client.publish}. */
+  publish<T extends TopicName<A>>(
+    topic: T,
+    payload: PublishedPayload<A, T>,
+    headers?: MessageHeaders,
+  ): Promise<void>
+}
+
+/** What `connectCluster<Shop>()` returns. `untyped` takes any name. */
+export interface TypedClusterClient<A>
+  extends Omit<ClusterClient<FunctionsOf<A>>, Retyped>,
+    TypedMethods<A> {
+  /** See {@link ClusterClient.publish}. */
+  publish<T extends TopicName<A>>(
+    topic: T,
+    payload: PublishedPayload<A, T>,
+    headers?: MessageHeaders,
+    options?: Repeatable,
+  ): Promise<void>
+}

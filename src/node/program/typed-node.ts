@@ -1,0 +1,87 @@
+/** A node whose names and payloads follow from an `Api`. It is the same object as any node: only the compiler sees a difference. */
+import type {
+  Callable,
+  FunctionName,
+  FunctionsOf,
+  Implementation,
+  KnownPattern,
+  MessageFor,
+  PublishedPayload,
+  QueueManagement,
+  QueueName,
+  QueueOptions,
+  SentPayloads,
+  TopicName,
+  TypedPresence,
+  TypedQueueMethods,
+} from '../../client/for-nodes.ts'
+import type { Call, FunctionOptions } from '../../rpc/index.ts'
+import type { NamedSystems } from '../definitions.ts'
+import type { Node } from '../lifecycle/node-api.ts'
+import type { WorkerFunction } from '../placement/worker-pool.ts'
+import type { OwnSubscribeOptions } from '../presence/program-presence.ts'
+import type { CallOptions } from '../sessions/in-process-calls.ts'
+import type { OwnMessage } from '../sessions/in-process-subscriptions.ts'
+import type { NodeQueues, SharedMethod } from './program-queues.ts'
+
+/**
+ * What `createNode<Shop>()` returns.
+ * @template On the systems that its settings switch on, such as `'queues' | 'cache'`
+ */
+export type TypedNode<A, On extends keyof NamedSystems = never> = NodeOf<A> & {
+  readonly [Name in On]: NonNullable<NodeOf<A>[Name]>
+}
+
+interface NodeOf<A> extends Omit<Node, keyof TypedMethods<A>>, TypedMethods<A> {}
+
+interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
+  /** The queues of this node; undefined unless `enableDefaultQueue` is set. */
+  readonly queues: TypedNodeQueues<A> | undefined
+  /** The function gets the running call as its first argument: its signal, deadline and caller. */
+  register<K extends FunctionName<A>>(
+    name: K,
+    target: Implementation<A, K, [call: Call]>,
+    options: FunctionOptions & { readonly withCall: true },
+  ): void
+  /** See {@link Node.register}. */
+  register<K extends FunctionName<A>>(
+    name: K,
+    target: Implementation<A, K> | WorkerFunction,
+    options?: FunctionOptions & { readonly withCall?: false | undefined },
+  ): void
+  /** See {@link Node.call}. */
+  call<K extends FunctionName<A>>(
+    fun: K,
+    ...args: Callable<FunctionsOf<A>, K>['args']
+  ): Promise<Callable<FunctionsOf<A>, K>['result']>
+  /** See {@link Node.callWith}. Arguments given by keyword are left out of `args`. */
+  callWith<K extends FunctionName<A>>(
+    options: CallOptions,
+    fun: K,
+    ...args: Partial<Callable<FunctionsOf<A>, K>['args']>
+  ): Promise<Callable<FunctionsOf<A>, K>['result']>
+  /** See {@link Node.publish}. */
+  publish<T extends TopicName<A>>(
+    topic: T,
+    payload: PublishedPayload<A, T>,
+    headers?: Readonly<Record<string, unknown>>,
+  ): number
+  /** See {@link Node.subscribe}. */
+  subscribe<P extends string>(
+    patterns: KnownPattern<A, P> | readonly KnownPattern<A, P>[],
+    receive: (message: MessageFor<A, P, OwnMessage>) => void | Promise<void>,
+    options?: OwnSubscribeOptions,
+  ): () => void
+}
+
+type Consuming = 'consume' | 'consumeBatch'
+
+interface TypedNodeQueues<A>
+  extends Omit<NodeQueues, Consuming | SharedMethod | 'anywhere' | 'create' | 'schedule'>,
+    Pick<TypedQueueMethods<A>, Consuming>,
+    Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {
+  /** All methods of `client.queues`. */
+  readonly anywhere: QueueManagement<SentPayloads<A>>
+  /** See {@link NodeQueues.create}. */
+  create(name: QueueName<A>, options?: QueueOptions): boolean
+}

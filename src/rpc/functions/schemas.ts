@@ -1,0 +1,78 @@
+/** Parameters that a Standard Schema declares: the function gets what the schemas make of its arguments, or does not run. */
+import { isThenable, type StandardSchema } from '../../base/index.ts'
+import { type Conforming, conform } from '../../wire/index.ts'
+import type { FunctionOptions } from './function.ts'
+import { type Parameter, parametersOf } from './parameters.ts'
+import { type RegisteredFunction, RegistrationError } from './registry.ts'
+
+/** The schemas of a function in a contract. */
+export interface FunctionSchemas {
+  readonly params: readonly StandardSchema[]
+  readonly returns?: StandardSchema | undefined
+}
+
+/**
+ * The options with the schemas of a contract. Parameters keep the names that `params` or the source gives them; others are `arg1`, `arg2`, ….
+ * @param target the function; anything else has no source
+ */
+export function withSchemas(
+  options: FunctionOptions,
+  { params, returns }: FunctionSchemas,
+  target: unknown,
+): FunctionOptions {
+  const source = typeof target === 'function' ? parametersOf(target as () => unknown) : undefined
+  const inSource = (source ?? [])
+    .slice(options.withCall === true ? 1 : 0)
+    .filter(({ kind }) => kind === 'positional_or_keyword')
+    .map(({ name }) => name)
+  const names = options.params === undefined ? inSource : Object.keys(options.params)
+  return {
+    ...options,
+    params: Object.fromEntries(params.map((schema, at) => [names[at] ?? `arg${at + 1}`, schema])),
+    returns: returns ?? options.returns,
+  }
+}
+
+/** The function with its arguments checked first; the same function if no parameter has a schema. @throws RegistrationError */
+export function withCheckedArguments(fn: RegisteredFunction): RegisteredFunction {
+  const { parameters = [] } = fn.signature
+  if (parameters.every(({ schema }) => schema === undefined)) return fn
+  if (fn.raw)
+    throw new RegistrationError(
+      `${fn.name}: schemas check values, and 'raw' leaves arguments as text; leave out one of the two`,
+      { code: 'invalid_option' },
+    )
+  const what = `call of ${fn.name}`
+  return {
+    ...fn,
+    invoke(args, call) {
+      const values = [...args]
+      /** One after another, so that no rejection goes unhandled after an earlier argument has failed. */
+      const checkFrom = (first: number): unknown => {
+        for (let at = first; at < parameters.length; at++) {
+          const checked = checkArgument(parameters[at] as Parameter, args[at], what)
+          if (isThenable(checked))
+            return checked.then(({ value }) => {
+              call.signal.throwIfAborted()
+              values[at] = value
+              return checkFrom(at + 1)
+            })
+          if (checked !== undefined) values[at] = checked.value
+        }
+        return fn.invoke(values, call)
+      }
+      return checkFrom(0)
+    },
+  }
+}
+
+/** Undefined: the parameter has no schema. */
+function checkArgument(
+  { name, nullMeansMissing, schema }: Parameter,
+  value: unknown,
+  what: string,
+): Conforming | Promise<Conforming> | undefined {
+  return (
+    schema && conform(schema, value === null && nullMeansMissing ? undefined : value, name, what)
+  )
+}
