@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../env/virtual-env.ts'
+import { unlessAborted } from '../time/retry.ts'
 import { createCoordination } from './coordination.ts'
 
 class NoMajority extends Error {
@@ -21,7 +22,13 @@ const RESTART = [
 ].map(([code, message]) => Object.assign(new Error(message), { code, missing: ['ws://b:1'] }))
 
 /** One lock that others hold until `freeAtMs`; before `backAtMs` the members have no majority, and who `isSilent` never answers. */
-function startProgram({ backAtMs = 0, failures = [] as Error[], freeAtMs = 0, isSilent = false }) {
+function startProgram({
+  backAtMs = 0,
+  failures = [] as Error[],
+  freeAtMs = 0,
+  isSilent = false,
+  isReleaseSilent = false,
+}) {
   const env = createVirtualEnv({ seed: 1 })
   const released: number[] = []
   const written: unknown[] = []
@@ -47,7 +54,10 @@ function startProgram({ backAtMs = 0, failures = [] as Error[], freeAtMs = 0, is
         return env.clock.monotonic() >= freeAtMs ? 7 : 0
       },
       renew: async () => true,
-      release: async () => void released.push(env.clock.monotonic()),
+      async release() {
+        released.push(env.clock.monotonic())
+        if (isSilent || isReleaseSilent) await new Promise(() => {})
+      },
     }),
     get: async () => undefined,
     list: async () => ({
@@ -102,6 +112,21 @@ describe('a program', () => {
     )
     await env.advance(4_000)
     await waiting
+  })
+
+  it.each([
+    ['leads', { isReleaseSilent: true }],
+    ['waits for the lead', { isSilent: true }],
+  ])('stops within 3 s while it %s, also if nobody takes the lock back', async (_, members) => {
+    const { coordination, env, released } = startProgram(members)
+    const leader = coordination.lead('reports', ({ signal }) =>
+      unlessAborted(new Promise(() => {}), signal),
+    )
+    await env.advance(1_000)
+    let isStopped = false
+    void leader.stop().then(() => (isStopped = true))
+    await env.advance(3_000)
+    expect([isStopped, released, env.pendingTimers]).toEqual([true, [1_000], 0])
   })
 
   it('gets a free lock without any time to wait', async () => {

@@ -1,7 +1,13 @@
 /** Locks, leaders and shared values over a service that keeps them: the same for a program beside a node and for a client of one. */
 import type { Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
-import { type HeldLease, holdLease, type LeaseOptions, type LeaseService } from './held-lease.ts'
+import {
+  awaitRelease,
+  type HeldLease,
+  holdLease,
+  type LeaseOptions,
+  type LeaseService,
+} from './held-lease.ts'
 
 export interface SharedValue<T = unknown> {
   readonly key: string
@@ -150,15 +156,16 @@ async function* watchChanges<T>(
   const isEnded = (): boolean => signal?.aborted === true
   while (!isEnded()) {
     const news = await nextChanges(env, service, prefix, known, signal)
-    known = news?.revision ?? known
-    for (const change of news?.changes ?? []) {
+    if (news === undefined) return
+    known = news.revision
+    for (const change of news.changes) {
       if (isEnded()) return
       yield change as SharedChange<T>
     }
   }
 }
 
-/** Waits for news until there are some, also while no node answers. Undefined: the signal has aborted. */
+/** Waits for news until there are some, also while no node answers. Undefined: the signal has aborted, or the node has stopped. */
 async function nextChanges(
   env: Pick<Env, 'random' | 'timers'>,
   service: CoordinationService,
@@ -170,7 +177,7 @@ async function nextChanges(
     try {
       return await unlessAborted(service.changes(prefix, known, true), signal)
     } catch (error) {
-      if (signal?.aborted === true) return undefined
+      if (signal?.aborted === true || isNodeStopped(error)) return undefined
       if (!isTransientError(error, true)) throw error
       await backOff(env, failures, signal).catch(() => {})
     }
@@ -224,12 +231,13 @@ async function leadUntil(
       if (stopped.aborted) return
     } finally {
       // Only now: two programs never do the same.
-      await lease.release().catch(() => {})
+      const released = lease.release()
+      await (stopped.aborted ? awaitRelease(env, released) : released.catch(() => {}))
     }
   }
 }
 
-/** Waits for the lead, also while the members have no majority. Undefined: the signal has aborted. */
+/** Waits for the lead, also while the members have no majority. Undefined: the signal has aborted, or the node has stopped. */
 async function nextLease(
   env: Pick<Env, 'random' | 'timers'>,
   stopped: AbortSignal,
@@ -240,10 +248,15 @@ async function nextLease(
     try {
       return await lock(stopped)
     } catch (error) {
-      if (stopped.aborted) return undefined
+      if (stopped.aborted || isNodeStopped(error)) return undefined
       const hasNoMajority = (error as { readonly code?: unknown }).code === 'no_majority'
       if (!hasNoMajority && !isTransientError(error, hasLed)) throw error
       await backOff(env, failures, stopped).catch(() => {})
     }
   }
+}
+
+/** Only the program of a member gets this error. Its leaders and watches end with the node. */
+function isNodeStopped(error: unknown): boolean {
+  return (error as { readonly code?: unknown }).code === 'node_stopped'
 }

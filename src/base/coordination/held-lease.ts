@@ -6,6 +6,7 @@
  */
 import type { Cancel, Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
+import { withTimeLimit } from '../time/time-limit.ts'
 
 export interface LeaseOptions {
   /** How many programs may hold the lock at once. Default 1. */
@@ -69,6 +70,19 @@ export function holdLease(
   options: LeaseOptions = {},
 ): Promise<HeldLease> {
   return new Lease(env, service, name, options).acquire()
+}
+
+/** Waits for the release of a lock, but not for members without a majority: the lock ends with its lease anyway. Never rejects. */
+export async function awaitRelease(
+  { timers }: Pick<Env, 'timers'>,
+  released: Promise<unknown>,
+): Promise<void> {
+  await withTimeLimit(
+    timers,
+    ANSWER_MS,
+    () => released,
+    () => new Error('no answer'),
+  ).catch(() => {})
 }
 
 class Lease {
@@ -206,7 +220,7 @@ class Lease {
   async #withdraw(): Promise<void> {
     this.#cancelEnd()
     const isGivenBack = this.#giveBack()
-    if (this.#options.signal?.aborted === true) await isGivenBack
+    if (this.#options.signal?.aborted === true) await awaitRelease(this.#env, isGivenBack)
   }
 
   async #giveBack(): Promise<void> {

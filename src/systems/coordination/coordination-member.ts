@@ -56,6 +56,7 @@ export class CoordinationMember {
   #stopCause: Error | undefined
   /** The group has another member at this node, whose storage is gone. */
   #isReplaceable = false
+  #isStopped = false
 
   constructor(host: SystemHost, others: OtherMembers) {
     const { env, settings } = host
@@ -103,6 +104,11 @@ export class CoordinationMember {
   /** How long the disk takes for a write. */
   get diskMs(): number | undefined {
     return this.#disk?.averageMs
+  }
+
+  /** Whether its node has stopped. */
+  get isStopped(): boolean {
+    return this.#isStopped
   }
 
   get stoppedBecause(): string | undefined {
@@ -187,6 +193,7 @@ export class CoordinationMember {
   }
 
   stop(): void {
+    this.#isStopped = true
     this.#bootstrap?.stop()
     this.#leaderService?.stop()
     this.#group?.stop()

@@ -19,6 +19,16 @@ export class SupersededError extends NotLeaderError {
   override readonly code = 'superseded'
 }
 
+/** The node of the program has stopped. Another attempt is of no use. */
+export class NodeStoppedError extends MpregError {
+  override readonly name = 'NodeStoppedError'
+  readonly code = 'node_stopped'
+
+  constructor() {
+    super('the node has stopped: end what uses its coordination before node.stop()')
+  }
+}
+
 /** JSON can not carry a command, or it is too large. Nothing was changed. */
 export class RaftCommandError extends MpregError {
   override readonly name = 'RaftCommandError'

@@ -11,6 +11,7 @@ it('a request without a majority fails in time, and names the members that are m
     env,
     {
       node: 'ws://a:1',
+      isStopped: false,
       leader: undefined,
       answer: never,
       unreachable: () => ({ missing, members: 3 }),
@@ -28,6 +29,7 @@ it('a leader that does not answer in time is named, and not called missing', asy
     env,
     {
       node: 'ws://a:1',
+      isStopped: false,
       leader: 'ws://b:1',
       answer: () => Promise.reject(new Error('it does not lead')),
       unreachable: () => ({ missing: [], members: 3 }),

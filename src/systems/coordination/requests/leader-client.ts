@@ -2,13 +2,16 @@
 import type { Env } from '../../../base/index.ts'
 import { NoMajorityError, OutcomeUnknownError } from '../../../wire/index.ts'
 import type { CoordinationMember } from '../coordination-member.ts'
-import { NotLeaderError } from '../errors.ts'
+import { NodeStoppedError, NotLeaderError } from '../errors.ts'
 import { checkRequest } from './check-request.ts'
 import type { OtherMembers } from './other-members.ts'
 import type { AnswerTo, CoordinationRequest } from './requests.ts'
 
 /** The member of this node. It may lead itself. */
-type OwnMember = Pick<CoordinationMember, 'answer' | 'leader' | 'node' | 'unreachable'>
+type OwnMember = Pick<
+  CoordinationMember,
+  'answer' | 'isStopped' | 'leader' | 'node' | 'unreachable'
+>
 
 export type Ask = <Request extends CoordinationRequest>(
   request: Request,
@@ -53,6 +56,9 @@ export function createLeaderClient(
     /** Of the first attempt that may have changed something. */
     let unknown: OutcomeUnknownError | undefined
     do {
+      // Further attempts would keep the process alive.
+      if (member.isStopped)
+        throw unknown !== undefined && CHANGES.has(request.ask) ? unknown : new NodeStoppedError()
       const leftMs = Math.max(ANSWER_MS, deadlineMs - clock.monotonic() - ANSWER_MS)
       const outcome = await attempt(request, leftMs)
       if ('value' in outcome) return outcome.value as AnswerTo<typeof request>
