@@ -62,7 +62,10 @@ await node.stop()
 `
 
 /** Loaded from their own folders: they start threads, are shared with programs, or are seldom used. */
-const APART = [/^@opentelemetry\//, /^(?:nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/]
+const APART = [
+  /^@(?:nestjs|opentelemetry)\//,
+  /^(?:nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
+]
 
 /** Where the bundle of the present sources is, if it was made. */
 export function sourcesFolder(): string {

@@ -150,6 +150,12 @@ export const roomLines: readonly RoomLine[] = [
   },
   { rooms: ['sim'], holds: 'The simulator', alsoSees: ['monitor', 'node'], isReserved: true },
   {
+    rooms: ['nestjs'],
+    holds: 'The module and the decorators for NestJS',
+    sees: ['wire', 'rpc', 'node'],
+    isReserved: true,
+  },
+  {
     rooms: ['testing'],
     holds: 'Fabrics for tests, on real sockets',
     sees: ['base', 'transport', 'node', 'sim'],

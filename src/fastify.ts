@@ -10,15 +10,15 @@
  */
 import './node-version.ts'
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify'
-import { type AttachOptions, createNode, type Node, type SettingsInput } from './node/index.ts'
-import { InvalidOptionError } from './wire/index.ts'
+import {
+  type HostedNodeOptions,
+  hostedNode,
+  type Node,
+  serveInFastify,
+  startUnlessRunning,
+} from './node/index.ts'
 
-export interface FastifyMpregOptions extends Pick<AttachOptions, 'dashboard' | 'gateway' | 'path'> {
-  /** Of the node that the plugin creates. */
-  readonly settings?: SettingsInput | undefined
-  /** A node of your own, in place of `settings`. The plugin starts it unless it runs, and stops it. */
-  readonly node?: Node | undefined
-}
+export type FastifyMpregOptions = HostedNodeOptions
 
 /**
  * Gives `app.mpreg` the type of your node, with its systems and its interface.
@@ -39,22 +39,13 @@ declare module 'fastify' {
 }
 
 async function plugin(app: FastifyInstance, options: FastifyMpregOptions): Promise<void> {
-  const { node: given, settings, ...attachOptions } = options
-  if (given !== undefined && settings !== undefined)
-    throw new InvalidOptionError(
-      "the plugin takes 'node' or 'settings', not both: a node has its settings already",
-    )
-  const node = given ?? (await createNode(settings))
-  const attachment = node.attach(app.server, { ...attachOptions, closeServer: () => app.close() })
+  const { node: _node, settings: _settings, ...attachOptions } = options
+  const node = await hostedNode(options)
+  serveInFastify(app, node.attach(app.server, { ...attachOptions, closeServer: () => app.close() }))
   app.decorate<unknown>('mpreg', node)
-  // For `app.inject`, and for `localhost`, where Fastify listens on the second address with a server of its own.
-  app.addHook('onRequest', (request, reply, done) => {
-    if (attachment.handle(request.raw, reply.raw)) reply.hijack()
-    done()
-  })
   // Fastify closes its server first, and the plugins that were registered before this one last.
   app.addHook('onClose', () => node.stop())
-  if (node.endpoints.length === 0) await node.start()
+  await startUnlessRunning(node)
 }
 
 export const fastifyMpreg: FastifyPluginAsync<FastifyMpregOptions> = Object.assign(plugin, {

@@ -65,6 +65,8 @@ export interface FunctionOptions {
    * worker functions.
    */
   readonly raw?: boolean
+  /** The `this` of a method. A bound function would hide the names of its parameters. */
+  readonly thisArg?: object | undefined
   /** Who may call: false answers 403. */
   readonly authorize?: (call: Call) => boolean | Promise<boolean>
   /**
@@ -100,6 +102,7 @@ const OPTIONS: OptionRules<FunctionOptions> = {
   returns: anything,
   withCall: flag,
   raw: flag,
+  thisArg: object,
   authorize: callback,
   cache: object,
 }
@@ -171,8 +174,7 @@ export function describeFunction(
     signature: signatureOf(name, parameters, options.params !== undefined),
     raw: options.raw ?? false,
     authorize: options.authorize,
-    invoke:
-      typeof target === 'function' ? invoker(target, options.withCall ?? false) : target.invoke,
+    invoke: typeof target === 'function' ? invoker(target, options) : target.invoke,
     watch: undefined,
     ended: 0,
   }
@@ -203,8 +205,10 @@ function versionOf(name: string, text: string): Version {
   }
 }
 
-function invoker(fn: AnyFunction, withCall: boolean): Invoke {
-  const callable = fn as (...args: unknown[]) => unknown
+function invoker(fn: AnyFunction, { thisArg, withCall }: FunctionOptions): Invoke {
+  const callable = (thisArg === undefined ? fn : fn.bind(thisArg)) as (
+    ...args: unknown[]
+  ) => unknown
   const invoke: Invoke = withCall
     ? (args, call) => callable(call, ...args)
     : (args) => callable(...args)

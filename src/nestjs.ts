@@ -1,0 +1,28 @@
+/**
+ * The module for NestJS: a node that starts and stops with the application, serves clients on its port, and runs decorated methods.
+ *
+ * ```ts
+ * @Injectable()
+ * class Prices {
+ *   constructor(@InjectMpreg() private readonly node: Node) {}
+ *
+ *   @MpregFunction('prices.quote')
+ *   quote(item: string) {}
+ * }
+ *
+ * @Module({ imports: [MpregModule.forRoot({ settings: { clusterId: 'shop' } })], providers: [Prices] })
+ * class AppModule {}
+ * ```
+ */
+import './node-version.ts'
+
+export {
+  InjectMpreg,
+  MPREG_NODE,
+  MpregConsumer,
+  MpregFunction,
+  MpregModule,
+  type MpregModuleAsyncOptions,
+  type MpregModuleOptions,
+  MpregSubscribe,
+} from './nestjs/index.ts'

@@ -1,0 +1,55 @@
+/** Decorators for the methods of providers and controllers. They only mark a method: handlers.ts connects it when the application starts. */
+import { SetMetadata } from '@nestjs/common'
+import type { Node } from '../node/index.ts'
+import type { FunctionOptions } from '../rpc/index.ts'
+
+export type Method = (...args: unknown[]) => unknown
+
+/** Connects a method to the node. @returns what ends that before the node stops, if anything does */
+export type Connect = (
+  node: Node,
+  handler: { readonly instance: object; readonly name: string; readonly method: Method },
+) => (() => unknown) | undefined
+
+/** Each decorator has a key of its own below this prefix, so that a method can have several. */
+const KEY_PREFIX = 'mpreg:'
+
+/**
+ * Registers the method as `node.register` does.
+ * @param name default: that of the method
+ */
+export function MpregFunction(name?: string, options: FunctionOptions = {}): MethodDecorator {
+  return mark(`function ${name} ${options.version}`, (node, handler) => {
+    node.register(name ?? handler.name, handler.method, { ...options, thisArg: handler.instance })
+    return undefined
+  })
+}
+
+/** Calls the method with each message on these topics, as `node.subscribe` does. */
+export function MpregSubscribe(patterns: string | readonly string[]): MethodDecorator {
+  return mark(`subscribe ${patterns}`, (node, { instance, method }) =>
+    node.subscribe(patterns, async (message) => void (await method.call(instance, message))),
+  )
+}
+
+/** Calls the method with each message of a queue, as `node.consume` does. */
+export function MpregConsumer(
+  queue: string,
+  options?: Parameters<Node['consume']>[2],
+): MethodDecorator {
+  return mark(`consume ${queue}`, (node, { instance, method }) => {
+    const consumer = node.consume(queue, (message) => method.call(instance, message), options)
+    return () => consumer.stop()
+  })
+}
+
+function mark(key: string, connect: Connect): MethodDecorator {
+  return SetMetadata(KEY_PREFIX + key, connect)
+}
+
+/** One for each of the decorators above that a method has. */
+export function marksOf(method: Method): Connect[] {
+  return Reflect.getMetadataKeys(method)
+    .filter((key) => typeof key === 'string' && key.startsWith(KEY_PREFIX))
+    .map((key) => Reflect.getMetadata(key, method))
+}

@@ -1,0 +1,51 @@
+/** Connects the decorated methods of an application to its node. */
+import { type DiscoveryService, MetadataScanner } from '@nestjs/core'
+import type { Node } from '../node/index.ts'
+import { InvalidOptionError } from '../wire/index.ts'
+import { type Method, marksOf } from './decorators.ts'
+
+type Provider = ReturnType<DiscoveryService['getProviders']>[number]
+
+export class Handlers {
+  readonly #node: Node
+  readonly #discovery: DiscoveryService
+  readonly #scanner = new MetadataScanner()
+  /** Of subscriptions and consumers. */
+  readonly #stops: (() => unknown)[] = []
+
+  constructor(node: Node, discovery: DiscoveryService) {
+    this.#node = node
+    this.#discovery = discovery
+  }
+
+  /** @throws InvalidOptionError, RegistrationError */
+  connectAll(): void {
+    const all = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
+    // An instance can be provided under several tokens.
+    const byInstance = new Map<unknown, Provider>(all.map((one) => [one.instance, one]))
+    for (const provider of byInstance.values()) this.#connect(provider)
+  }
+
+  /** Resolves when the running handlers of consumers have ended. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#stops.splice(0).map((stop) => stop()))
+  }
+
+  #connect(provider: Provider): void {
+    const { instance } = provider
+    if (typeof instance !== 'object' || instance === null) return
+    const prototype = Object.getPrototypeOf(instance)
+    for (const name of this.#scanner.getAllMethodNames(prototype)) {
+      const method: Method = prototype[name]
+      for (const connect of marksOf(method)) {
+        if (provider.isTransient || !provider.isDependencyTreeStatic()) {
+          throw new InvalidOptionError(
+            `${instance.constructor.name}.${name} has a decorator of MPREG, and its class has no single instance: give the class and its dependencies the default scope`,
+          )
+        }
+        const stop = connect(this.#node, { instance, name, method })
+        if (stop !== undefined) this.#stops.push(stop)
+      }
+    }
+  }
+}

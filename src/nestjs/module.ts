@@ -1,0 +1,120 @@
+/**
+ * The module has two parts because of the order of Nest's hooks: global modules start first and stop last. The global part provides the node and
+ * starts it, so that other modules can use it in `onModuleInit`. The other part stops it, before global modules close what its functions need, such as a database.
+ */
+import {
+  type DynamicModule,
+  type FactoryProvider,
+  Inject,
+  type InjectionToken,
+  type OnApplicationBootstrap,
+  type OnApplicationShutdown,
+  type OnModuleDestroy,
+  type OnModuleInit,
+} from '@nestjs/common'
+import { DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
+import {
+  type HostedNodeOptions,
+  hostedNode,
+  type Node,
+  serveInFastify,
+  startUnlessRunning,
+} from '../node/index.ts'
+import { Handlers } from './handlers.ts'
+
+/** `path`, `dashboard` and `gateway` apply if the application has a web server. */
+export type MpregModuleOptions = HostedNodeOptions
+
+export interface MpregModuleAsyncOptions {
+  readonly imports?: DynamicModule['imports']
+  /** The providers that `useFactory` gets. */
+  readonly inject?: FactoryProvider['inject']
+  useFactory(...providers: never[]): MpregModuleOptions | Promise<MpregModuleOptions>
+}
+
+/** The injection token of the node. */
+export const MPREG_NODE = Symbol('MPREG_NODE')
+const OPTIONS = Symbol('MPREG_OPTIONS')
+
+/** Injects the node, in every module. */
+export function InjectMpreg(): PropertyDecorator & ParameterDecorator {
+  return Inject(MPREG_NODE)
+}
+
+/** Import it once, in the root module. For signals, call `app.enableShutdownHooks()` in place of `stopOnSignals`. */
+export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
+  readonly #node: Node
+  readonly #handlers: Handlers
+
+  constructor(node: Node, discovery: DiscoveryService) {
+    this.#node = node
+    this.#handlers = new Handlers(node, discovery)
+  }
+
+  static forRoot(options: MpregModuleOptions = {}): DynamicModule {
+    return MpregModule.forRootAsync({ useFactory: () => options })
+  }
+
+  static forRootAsync({
+    imports = [],
+    inject = [],
+    useFactory,
+  }: MpregModuleAsyncOptions): DynamicModule {
+    const core: DynamicModule = {
+      module: MpregCoreModule,
+      global: true,
+      imports,
+      providers: [
+        { provide: OPTIONS, inject, useFactory },
+        { provide: MPREG_NODE, inject: [OPTIONS], useFactory: hostedNode },
+      ],
+      exports: [MPREG_NODE],
+    }
+    return { module: MpregModule, imports: [core, DiscoveryModule] }
+  }
+
+  /** Every `onModuleInit` has run by now, so no call reaches a provider that is not ready. */
+  onApplicationBootstrap(): void {
+    this.#handlers.connectAll()
+  }
+
+  onModuleDestroy(): Promise<void> {
+    return this.#handlers.stop()
+  }
+
+  /** The web server has finished its requests by now. */
+  onApplicationShutdown(): Promise<void> {
+    return this.#node.stop()
+  }
+}
+
+class MpregCoreModule implements OnModuleInit {
+  readonly #node: Node
+  readonly #options: MpregModuleOptions
+  readonly #http: HttpAdapterHost
+
+  constructor(node: Node, options: MpregModuleOptions, http: HttpAdapterHost) {
+    this.#node = node
+    this.#options = options
+    this.#http = http
+  }
+
+  async onModuleInit(): Promise<void> {
+    const { node: _node, settings: _settings, ...attachOptions } = this.#options
+    // An application context has no web server.
+    const { httpAdapter } = this.#http
+    if (httpAdapter) {
+      const attachment = this.#node.attach(httpAdapter.getHttpServer(), attachOptions)
+      if (httpAdapter.getType() === 'fastify') serveInFastify(httpAdapter.getInstance(), attachment)
+    }
+    await startUnlessRunning(this.#node)
+  }
+}
+
+injectInto(MpregModule, [MPREG_NODE, DiscoveryService])
+injectInto(MpregCoreModule, [MPREG_NODE, OPTIONS, HttpAdapterHost])
+
+/** Decorators are no erasable syntax, so they are applied as functions. */
+function injectInto(type: object, parameters: readonly InjectionToken[]): void {
+  for (const [index, token] of parameters.entries()) Inject(token)(type, undefined, index)
+}
