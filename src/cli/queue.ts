@@ -165,7 +165,7 @@ function declareQueues(queue: Command): void {
         withClient(flags, async (client) => {
           const text = await ask(client, 'queue_info', { queue_name: name })
           printShort(text, format, INFO_FIELDS, all)
-          if (format === 'table' && !all) printSchedulesAndProgress(JSON.parse(text))
+          if (format === 'table' && !all) printLists(JSON.parse(text))
         }),
     )
 }
@@ -177,7 +177,7 @@ function declareSend(queue: Command): void {
     .option('--guarantee <guarantee>', 'fire_and_forget, at_least_once, broadcast or quorum')
     .option(
       '--option <name=value>',
-      'option of the message, such as priority=5 or delay_seconds=10; repeatable',
+      'option of the message, such as priority=5, delay_seconds=10 or replace_key=cart-7; repeatable',
       collectPair,
     )
     .option('--target-cluster <id>', 'cluster of the queue; default: the nearest one that has it')
@@ -380,13 +380,15 @@ function shortList(text: string): string {
 }
 
 /** Nodes of older releases report neither. */
-function printSchedulesAndProgress(info: unknown): void {
+function printLists(info: unknown): void {
   const schedules = listAt(info, 'schedules').map((schedule) => {
     // The next time as the clocks of its time zone show it, which stands beside it.
     const due_at = zonedTime(memberAt(schedule, 'due_at'), textAt(schedule, 'time_zone'))
     return { ...objectAt(schedule), due_at }
   })
   const progress = listAt(info, 'progress')
+  const held_by_key = listAt(memberAt(info, 'held_by_key'), 'keys')
+  if (held_by_key.length > 0) printBody(JSON.stringify({ held_by_key }), 'table')
   if (schedules.length > 0) printBody(JSON.stringify({ schedules }), 'table')
   if (progress.length > 0) printBody(JSON.stringify({ progress }), 'table')
 }

@@ -59,6 +59,12 @@ const CONSUME: OptionRules<ConsumeOptions> = {
   onError: is.callback,
 }
 
+const transaction: OptionRule = {
+  // A pool of `pg` would run the statement on any of its connections, outside the transaction.
+  holds: (value) => typeof Object(value).query === 'function' && !('idleCount' in Object(value)),
+  wanted: 'the connection that runs the transaction, with query(text, values); not a pool',
+}
+
 const RULES = {
   connect: {
     ...connection,
@@ -120,6 +126,9 @@ const RULES = {
     priority: is.anything,
     delaySeconds: is.finiteSeconds,
     orderKey: is.text,
+    replaceKey: is.text,
+    fairKey: is.text,
+    transaction,
     headers: is.object,
     messageId: is.text,
   } satisfies OptionRules<SendOptions>,

@@ -73,6 +73,18 @@ export class OperationRefusedError extends MpregError {
   readonly code = 'operation_refused'
 }
 
+/** A message was to be sent within a transaction, and its queue is not in the database of that transaction. Nothing was written. */
+export class QueueNotInDatabaseError extends MpregError {
+  override readonly name = 'QueueNotInDatabaseError'
+  readonly code = 'queue_not_in_database'
+
+  constructor(queue: string, why: string) {
+    super(
+      `queue ${queue} is not in the database of the transaction (${why}): start its nodes with --persistence-mode postgres and that database, or send without the transaction`,
+    )
+  }
+}
+
 /** The call was ended before the function returned. */
 export class CallCancelledError extends MpregError {
   override readonly name = 'CallCancelledError'

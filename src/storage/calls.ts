@@ -14,6 +14,7 @@ const METHODS = {
     'drop',
     'add',
     'take',
+    'bodies',
     'change',
     'removeSentBefore',
     'letters',

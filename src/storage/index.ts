@@ -22,6 +22,7 @@ export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export type { SharedQueueStore } from './postgres/queues.ts'
 export type {
   Claim,
+  SharedKeyLimits,
   SharedLetter,
   SharedMessage,
   SharedQueueState,

@@ -21,6 +21,8 @@ export interface QueueStore {
    * ended has none.
    */
   take(queue: string, max: number, nowMs: number): Taken
+  /** The bodies of the first of these messages, which the node has; fewer if they are long, and one at least. Null: it has ended. */
+  bodies(queue: string, ids: readonly number[]): readonly (string | null)[]
   /**
    * What became of messages that the node has: all of it or nothing. Messages and queues that have ended stay so.
    * @param mayWait nobody needs the answer soon: it may take a moment longer, to share a transaction
@@ -62,6 +64,14 @@ export interface NewMessage {
   readonly fingerprint?: Fingerprint | undefined
   /** Under which its sender may repeat it; remembered in the same way. */
   readonly repeatKey?: Fingerprint | undefined
+  /** It takes the place of the latest message with that key: see {@link Added.previous}. */
+  readonly replaceable?: Replaceable | undefined
+}
+
+export interface Replaceable {
+  readonly key: string
+  /** What the node calls the message. */
+  readonly name: string
 }
 
 export interface Added {
@@ -69,6 +79,15 @@ export interface Added {
   readonly id: number
   /** The node has it; otherwise it comes with {@link QueueStore.take}. */
   readonly isKept: boolean
+  /** The latest message with the same key, if it is there and no delivery of it was noted. */
+  readonly previous?: PreviousMessage | undefined
+}
+
+export interface PreviousMessage {
+  readonly id: number
+  readonly name: string
+  /** It was with the store, which removed it in the same transaction. Otherwise the node decides: only it knows whether a consumer has it. */
+  readonly isRemoved: boolean
 }
 
 export interface Taken {

@@ -10,6 +10,8 @@ import {
   type PostgresServer,
 } from '../storage/postgres-server.ts'
 import { queueFeatures } from './features.ts'
+import { keyFeatures } from './key-features.ts'
+import { transactionFeatures } from './transaction-features.ts'
 
 async function start(name: string, more: SettingsInput): Promise<Node> {
   const node = await createNode({
@@ -31,6 +33,7 @@ describe('queues in memory', () => {
   })
   afterAll(() => node.stop())
   queueFeatures(() => [node, node])
+  keyFeatures(() => [node, node])
 })
 
 describe('queues in SQLite', () => {
@@ -44,6 +47,7 @@ describe('queues in SQLite', () => {
     rmSync(dataDir, { recursive: true })
   })
   queueFeatures(() => [node, node])
+  keyFeatures(() => [node, node])
 })
 
 describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
@@ -61,4 +65,9 @@ describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
     await server.dispose()
   })
   queueFeatures(() => nodes)
+  keyFeatures(() => nodes)
+  transactionFeatures(
+    () => nodes,
+    () => server.url,
+  )
 })

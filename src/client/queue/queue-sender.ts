@@ -4,6 +4,7 @@
  */
 import { encodeJson, RawJson } from '../../wire/browser.ts'
 import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
+import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
 export interface SendOptions {
   /** Default: the name of the queue. */
@@ -14,6 +15,18 @@ export interface SendOptions {
   readonly delaySeconds?: number
   /** Messages with the same key are delivered one after another. */
   readonly orderKey?: string
+  /**
+   * The message takes the place of the one with this key that waits for its first delivery, with its own `delaySeconds` (debounce). A message that is in
+   * flight, or waits for a retry, stays.
+   */
+  readonly replaceKey?: string | undefined
+  /** Whose message it is, such as a customer. A queue with `fair_share` serves these keys in turn; other queues refuse the message. */
+  readonly fairKey?: string | undefined
+  /**
+   * Inserts the message on this connection to PostgreSQL: it exists if and only if the transaction commits. Its delay counts from the send. The queue has to
+   * be in that database, else `QueueNotInDatabaseError` is thrown.
+   */
+  readonly transaction?: SqlTransaction | undefined
   readonly headers?: Readonly<Record<string, string>>
   /** Repeats under one id are dropped for five minutes. */
   readonly messageId?: string
@@ -112,8 +125,15 @@ export function createQueueSender(call: CallFunction): SendToQueue {
       return new Promise((resolve, reject) => join(queue, { payload: text, resolve, reject }))
     // What was sent before arrives before.
     flush(queue)
-    const { delaySeconds, headers, messageId, orderKey, priority, topic } = options
-    const ofMessage = { priority, delay_seconds: delaySeconds, order_key: orderKey, headers }
+    const { delaySeconds, headers, messageId, orderKey, priority, topic, transaction } = options
+    const ofMessage = {
+      priority,
+      delay_seconds: delaySeconds,
+      order_key: orderKey,
+      replace_key: options.replaceKey,
+      fair_key: options.fairKey,
+      headers,
+    }
     const given = Object.fromEntries(
       Object.entries(ofMessage).filter(([, value]) => value !== undefined),
     )
@@ -122,6 +142,12 @@ export function createQueueSender(call: CallFunction): SendToQueue {
       ...(topic !== undefined && { topic }),
       ...(messageId !== undefined && { message_id: messageId }),
     }
+    if (transaction !== undefined)
+      return sendInTransaction(
+        transaction,
+        queue,
+        await call({ kwargs }, 'queue_prepare_send', queue, text),
+      )
     const answer = (await call({ kwargs }, 'queue_send', queue, text)) as SendAnswer
     return new Promise((resolve, reject) => settle(answer, resolve, reject))
   }

@@ -4,8 +4,10 @@ import type {
   Added,
   Fingerprint,
   NewMessage,
+  PreviousMessage,
   QueueChange,
   QueueStore,
+  Replaceable,
   StoredLetter,
   StoredQueue,
   Taken,
@@ -19,6 +21,8 @@ interface Message {
   attempt: number
   dueMs: number | null
   isTaken: boolean
+  /** Of the latest message of a key only. */
+  replaceable: Replaceable | undefined
 }
 interface QueueState {
   config: string
@@ -92,6 +96,10 @@ export class MemoryQueues implements QueueStore {
     }
   }
 
+  bodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
+    return ids.map((id) => this.#data.get(queue)?.messages.get(id)?.body ?? null)
+  }
+
   change(queue: string, changes: readonly QueueChange[]): void {
     const { letters, messages } = this.#data.get(queue) ?? {
       letters: new Map(),
@@ -159,7 +167,7 @@ export class MemoryQueues implements QueueStore {
   #add(
     queue: string,
     body: string,
-    { dueMs, fingerprint, keep, rank, repeatKey, sentMs }: Omit<NewMessage, 'body'>,
+    { dueMs, fingerprint, keep, rank, repeatKey, replaceable, sentMs }: Omit<NewMessage, 'body'>,
   ): Added {
     const of = this.#find(queue)
     const isKept =
@@ -168,8 +176,19 @@ export class MemoryQueues implements QueueStore {
         this.#left(of, (message) => message.rank === rank && message.dueMs === null).length === 0)
     const id = idAfter(this.#lastId, sentMs)
     this.#lastId = id
-    of.messages.set(id, { id, rank, body, attempt: 0, dueMs, isTaken: isKept })
+    const previous = replaceable && this.#replace(of, replaceable.key)
+    of.messages.set(id, { id, rank, body, attempt: 0, dueMs, isTaken: isKept, replaceable })
     for (const one of [fingerprint, repeatKey]) if (one !== undefined) of.fingerprints.push(one)
-    return { id, isKept }
+    return previous === undefined ? { id, isKept } : { id, isKept, previous }
+  }
+
+  #replace({ messages }: QueueState, key: string): PreviousMessage | undefined {
+    const before = messages.values().find(({ replaceable }) => replaceable?.key === key)
+    if (before?.replaceable === undefined) return undefined
+    const { attempt, id, isTaken, replaceable } = before
+    before.replaceable = undefined
+    if (attempt > 0) return undefined
+    if (!isTaken) messages.delete(id)
+    return { id, name: replaceable.name, isRemoved: !isTaken }
   }
 }

@@ -8,6 +8,7 @@
 import { createAdds } from './adds.ts'
 import { createChoices } from './choices.ts'
 import { gathered } from './gather.ts'
+import { adoptKeyless, heldKeys, removeSuperseded } from './keys.ts'
 import type { Query } from './query.ts'
 import type {
   Claim,
@@ -16,6 +17,8 @@ import type {
   SharedDeliveries,
   SharedFailure,
   SharedHeld,
+  SharedHeldKey,
+  SharedKeyLimits,
   SharedLetter,
   SharedLetterNote,
   SharedMessage,
@@ -23,6 +26,7 @@ import type {
   SharedOutcome,
   SharedQueueState,
   SharedRemoved,
+  SharedReplaced,
   SharedSchedule,
   SharedService,
   SharedWaiting,
@@ -89,6 +93,7 @@ export class PostgresQueueTables {
   readonly onWake: Wakes['onWake']
   readonly #deps: QueueTablesDeps
   readonly #keep: Takes['keep']
+  #onReplaced: (replaced: readonly SharedReplaced[]) => void = () => {}
   readonly #remove: (
     call: readonly [queue: number, claim: Claim],
   ) => Promise<SharedRemoved | undefined>
@@ -101,7 +106,7 @@ export class PostgresQueueTables {
     const { keep, take } = createTakes(query, owner)
     this.#keep = keep
     this.take = take
-    this.add = createAdds(query)
+    this.add = createAdds(query, (replaced) => this.#onReplaced(replaced))
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
     this.#remove = gathered<readonly [queue: number, claim: Claim], SharedRemoved | undefined>({
       weightMax: SETTLED_AT_ONCE,
@@ -126,6 +131,21 @@ export class PostgresQueueTables {
         return claims.map((_, index) => byPlace.get(index + 1))
       },
     })
+  }
+
+  /** Sets the listener for messages that this node has removed for newer ones with their key. */
+  onReplaced(listener: (replaced: readonly SharedReplaced[]) => void): void {
+    this.#onReplaced = listener
+  }
+
+  /** See {@link adoptKeyless}. */
+  adoptKeyless(queue: number): Promise<void> {
+    return adoptKeyless(this.#deps.query, queue)
+  }
+
+  /** See {@link heldKeys}. */
+  heldKeys(queue: number, limits: SharedKeyLimits, max: number): Promise<readonly SharedHeldKey[]> {
+    return heldKeys(this.#deps.query, queue, limits, max)
   }
 
   /** The queues of the cluster, in the order they were made. @param queue only this one */
@@ -287,6 +307,8 @@ export class PostgresQueueTables {
 
   /** Ends delays that are over, and deliveries that nobody acknowledged in time. */
   async tend(): Promise<SharedChanges> {
+    // First, so that none of them becomes ready.
+    this.#onReplaced(await removeSuperseded(this.#deps.query))
     const [failed, ready] = await Promise.all([
       this.#deps.query<SharedOutcome>(
         failing(
@@ -409,12 +431,13 @@ export class PostgresQueueTables {
   ): Promise<void> {
     const { body, deliveriesMax, id, key, pulledSeconds, pushedSeconds, rank, topic } = message
     await this.#deps.query(
-      `INSERT INTO mpreg.message (queue, name, topic, rank, key, body, deliveries_max, pulled_for, pushed_for, attempt, reason, detail, consumers, died)
-         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, ARRAY(SELECT json_array_elements_text($13::json)), to_timestamp($14::float8))
+      `INSERT INTO mpreg.message (queue, name, topic, rank, key, body, deliveries_max, pulled_for, pushed_for, attempt, reason, detail, consumers, died,
+           fair_key)
+         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, ARRAY(SELECT json_array_elements_text($13::json)), to_timestamp($14::float8), $15)
          ON CONFLICT (queue, name) DO NOTHING`,
       [
         ...[queue, id, topic, rank, key, body, deliveriesMax, pulledSeconds, pushedSeconds],
-        ...[attempts, reason, detail, consumers, diedAt],
+        ...[attempts, reason, detail, consumers, diedAt, message.fairKey ?? null],
       ],
     )
   }
@@ -481,7 +504,7 @@ export class PostgresQueueTables {
     return (await this.#deps.query(sql, [queue, kept])).length
   }
 
-  /** Dead letters become messages again, as if newly sent. @param messageIds undefined: all. @returns how many */
+  /** Dead letters become messages again, as if newly sent, but replace none. @param messageIds undefined: all. @returns how many */
   async redrive(
     queue: number,
     max: number,
@@ -489,14 +512,19 @@ export class PostgresQueueTables {
   ): Promise<number> {
     const sql = `WITH back AS (SELECT id FROM mpreg.message WHERE queue = $1 AND ${FREE_LETTER} AND ($3::text[] IS NULL OR name = ANY ($3))
           ORDER BY died, id LIMIT $2 FOR UPDATE SKIP LOCKED)
-        UPDATE mpreg.message m SET id = nextval('mpreg.message_id_seq'), sent = now(), attempt = 0, died = NULL, reason = NULL, detail = NULL, consumers = NULL
+        UPDATE mpreg.message m SET id = nextval('mpreg.message_id_seq'), sent = now(), attempt = 0, died = NULL, reason = NULL, detail = NULL, consumers = NULL,
+          replace_key = NULL
         FROM back WHERE m.id = back.id RETURNING m.id`
     return (await this.#deps.query(sql, [queue, max, messageIds ?? null])).length
   }
 
-  /** Forgets fingerprints and deliveries whose time is over. */
+  /** Forgets fingerprints, deliveries and rates of keys whose time is over. */
   async tidy(): Promise<void> {
     await this.#deps.query("DELETE FROM mpreg.served WHERE since < now() - interval '1 hour'")
+    await this.#deps.query(
+      `DELETE FROM mpreg.key_pace WHERE (queue, key) IN (SELECT p.queue, key FROM mpreg.queue q JOIN mpreg.key_pace p ON p.queue = q.number
+           WHERE p.paced < now() - interval '1 s' LIMIT ${FORGOTTEN_AT_ONCE} FOR UPDATE OF p SKIP LOCKED)`,
+    )
     await this.#deps.query(
       `DELETE FROM mpreg.fingerprint WHERE (queue, text) IN (SELECT queue, text FROM mpreg.fingerprint WHERE ends <= now()
            LIMIT ${FORGOTTEN_AT_ONCE} FOR UPDATE SKIP LOCKED)`,

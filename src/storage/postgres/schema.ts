@@ -1,6 +1,8 @@
 /** The tables in PostgreSQL, in a schema of their own. A change is a further entry of {@link FORMATS}; one that is released stays as it is. */
 import type { PoolClient } from 'pg'
 import { StorageError } from '../errors.ts'
+import { KEY_FUNCTIONS, KEY_TABLES } from './key-schema.ts'
+import { SEND_FUNCTION } from './transaction-schema.ts'
 
 const FORMATS: readonly string[] = [
   `
@@ -64,6 +66,7 @@ const ADDITIONS: Readonly<Record<string, string>> = {
       namespace text COLLATE "C" NOT NULL, hash text NOT NULL, key text COLLATE "C" NOT NULL, value text NOT NULL, expires bigint,
       PRIMARY KEY (namespace, hash)
     )`,
+  key_pace: `${KEY_TABLES};${KEY_FUNCTIONS};${SEND_FUNCTION}`,
 }
 
 /** Any number: nodes that start together make the tables one after another. */

@@ -40,6 +40,10 @@ export interface SharedMessage {
   readonly rank: number
   /** Of the messages of a key one is handed out at a time, in their order; null: it has none. */
   readonly key: string | null
+  /** Its lane in a fair queue; absent in other queues. */
+  readonly fairKey?: string | undefined
+  /** It takes the place of the messages with this key that wait for their first delivery. */
+  readonly replaceKey?: string | undefined
   readonly body: string
   readonly delaySeconds: number
   readonly deliveriesMax: number
@@ -63,6 +67,27 @@ export interface SharedAdded {
   readonly isTaken?: boolean
 }
 
+/** A message that was removed for a newer one with its key. */
+export interface SharedReplaced {
+  readonly queue: number
+  readonly id: string
+}
+
+/** For each key of a fair queue; null: no such limit. */
+export interface SharedKeyLimits {
+  readonly inFlight: number | null
+  readonly perSecond: number | null
+}
+
+export interface SharedHeldKey {
+  readonly key: string
+  readonly messages: number
+  /** False: the rate holds them. */
+  readonly isInFlight: boolean
+  /** Messages of all keys that are held. */
+  readonly total: number
+}
+
 export interface SharedRequest {
   readonly max: number
   /** Undefined: subscribers of this node. */
@@ -73,6 +98,8 @@ export interface SharedRequest {
   readonly lifetimeSeconds: number | null
   /** So many messages, spread evenly, however many nodes take them; null: any number. The same for all requests of a queue. */
   readonly perSecond: number | null
+  /** Of a queue whose keys take turns. The same for all requests of a queue. */
+  readonly keyLimits?: SharedKeyLimits | undefined
 }
 
 export interface SharedTakes {

@@ -20,6 +20,10 @@ const LATENESS = "interval '20 ms'"
 /** Other nodes may begin the same keys again and again. */
 const TRIES = 5
 
+/** For fair queues: see key-schema.ts. */
+const TAKE_IN_TURN =
+  'SELECT * FROM mpreg.take_in_turn($1, $2, $3, $4, $5, $6, $7, $8, $9) ORDER BY place'
+
 type Row = {
   readonly hasKey: boolean | null
   readonly place: number | null
@@ -37,9 +41,10 @@ export function createTakes(query: Query, owner: string) {
 
   async function rows(
     queue: number,
-    { lifetimeSeconds, perSecond, topics }: SharedRequest,
+    request: SharedRequest,
     consumers: readonly string[] | number,
   ): Promise<Row[]> {
+    const { lifetimeSeconds, topics } = request
     const isPushed = typeof consumers === 'number'
     const max = isPushed ? consumers : consumers.length
     const patterns = topics?.map(topicExpression) ?? null
@@ -50,11 +55,11 @@ export function createTakes(query: Query, owner: string) {
       patterns,
       lifetimeSeconds,
       owner,
-      ...(perSecond === null ? [] : [perSecond]),
+      ...limitValues(request),
     ]
     for (let tries = 0; tries < TRIES; tries++) {
       try {
-        const found = await query<Row>(taking(keyed.has(queue), perSecond !== null), values)
+        const found = await query<Row>(statementFor(request, keyed.has(queue)), values)
         if (found.some(({ hasKey }) => hasKey)) keyed.add(queue)
         return found
       } catch (error) {
@@ -101,6 +106,16 @@ export function createTakes(query: Query, owner: string) {
       for (const queue of keyed) if (!queues.has(queue)) keyed.delete(queue)
     },
   }
+}
+
+function statementFor({ keyLimits, perSecond }: SharedRequest, hasKeys: boolean): string {
+  return keyLimits === undefined ? taking(hasKeys, perSecond !== null) : TAKE_IN_TURN
+}
+
+/** The values of that statement from $7 on. */
+function limitValues({ keyLimits, perSecond }: SharedRequest): unknown[] {
+  if (keyLimits !== undefined) return [perSecond, keyLimits.perSecond, keyLimits.inFlight]
+  return perSecond === null ? [] : [perSecond]
 }
 
 /** Those that were found for places from `start` up to `end`. */

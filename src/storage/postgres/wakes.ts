@@ -15,7 +15,8 @@ export interface WakesDeps {
 
 export type Wakes = ReturnType<typeof createWakes>
 
-const CHANNEL = 'mpreg_wake'
+/** A notification names its sender, then the numbers of queues. */
+export const CHANNEL = 'mpreg_wake'
 /** Between two messages: the server hands each to all nodes. */
 const INTERVAL_MS = 20
 /** The server takes less than 8,000 bytes at once. https://www.postgresql.org/docs/current/sql-notify.html */

@@ -48,6 +48,7 @@ export type Answer = Outcome<unknown>
 /** That a message was handed out need not outlive a power cut: it is not worth waiting for the disk. */
 const LIGHT: ReadonlySet<string> = new Set([
   'take',
+  'bodies',
   'get',
   'list',
   'page',

@@ -37,7 +37,7 @@ export function packCalls(calls: readonly Call[]): Packed {
 
   for (const call of calls) {
     const [, method, queue, given] = call
-    if (method === 'add' && (given as NewMessage).fingerprint === undefined) {
+    if (method === 'add' && isFrequent(given as NewMessage)) {
       const { body, dueMs, keep, rank, repeatKey, sentMs } = given as NewMessage
       const kind = repeatKey === undefined ? ADD : ADD_WITH_KEY
       text += body
@@ -59,6 +59,10 @@ export function packCalls(calls: readonly Call[]): Packed {
     } else numbers.add(ANYTHING, others.push(call) - 1)
   }
   return { numbers: numbers.all(), text, others }
+}
+
+function isFrequent({ fingerprint, replaceable }: NewMessage): boolean {
+  return fingerprint === undefined && replaceable === undefined
 }
 
 function isRemoval([what]: QueueChange): boolean {
@@ -101,7 +105,8 @@ export function packAnswers(answers: readonly PostedAnswer[]): Packed {
   for (const answer of answers) {
     const value = 'value' in answer ? answer.value : null
     if (value === undefined) numbers.add(DONE)
-    else if (isAdded(value)) numbers.add(ADDED, value.id, Number(value.isKept))
+    else if (isAdded(value) && value.previous === undefined)
+      numbers.add(ADDED, value.id, Number(value.isKept))
     else numbers.add(ANYTHING, others.push(answer) - 1)
   }
   return { numbers: numbers.all(), text: '', others }

@@ -9,14 +9,17 @@ import type {
   Added,
   Fingerprint,
   NewMessage,
+  PreviousMessage,
   QueueChange,
   QueueStore,
+  Replaceable,
   StoredLetter,
   StoredQueue,
   Taken,
   TakenMessage,
 } from '../queue-store.ts'
 import { prepared } from './database.ts'
+import { ReplaceKeys } from './replace-keys.ts'
 
 interface Served {
   readonly number: number
@@ -56,6 +59,7 @@ const STATEMENTS = {
   addRows: `INSERT INTO message (id, queue, rank, body) VALUES ${Array(ROWS_AT_ONCE).fill('(?, ?, ?, ?)').join(', ')}`,
   remove: 'DELETE FROM message WHERE id >= ? AND id <= ?',
   removeDeliveries: 'DELETE FROM delivery WHERE id >= ? AND id <= ?',
+  body: 'SELECT body FROM message WHERE id = ? AND queue = ?',
   extract: 'DELETE FROM message WHERE id = ? RETURNING body',
   note: 'INSERT INTO delivery (id, queue, attempt, due, is_taken) VALUES (?, ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET attempt = excluded.attempt, due = excluded.due, is_taken = excluded.is_taken',
   due: 'SELECT id, rank, attempt, body FROM delivery JOIN message USING (id) WHERE delivery.queue = ? AND due <= ? AND is_taken = 0 ORDER BY due LIMIT ?',
@@ -83,6 +87,7 @@ export class SqliteQueueTables implements QueueStore {
   readonly #onRollback: (undo: () => void) => void
   readonly #sql
   readonly #leftovers
+  readonly #replaceKeys: ReplaceKeys
   readonly #served = new Map<string, Served>()
   #lastId = 0
   #hasEnded
@@ -90,7 +95,8 @@ export class SqliteQueueTables implements QueueStore {
   constructor(db: DatabaseSync, onRollback: (undo: () => void) => void) {
     this.#onRollback = onRollback
     this.#sql = prepared(db, STATEMENTS)
-    this.#leftovers = ['message', 'delivery', 'letter'].map((table) =>
+    this.#replaceKeys = new ReplaceKeys(db)
+    this.#leftovers = ['message', 'delivery', 'letter', 'replaceable'].map((table) =>
       db.prepare(
         `DELETE FROM ${table} WHERE id IN (SELECT id FROM ${table} WHERE queue = ? LIMIT ${REMOVED_AT_ONCE})`,
       ),
@@ -159,7 +165,9 @@ export class SqliteQueueTables implements QueueStore {
     for (let at = left; at < rows.length; at += ROWS_AT_ONCE)
       this.#sql.addRows.run(...rows.slice(at, at + ROWS_AT_ONCE).flat())
     this.#addKeys(of, messages)
-    return messages.map((message, index) => this.#place(of, ids[index] as number, message))
+    return messages.map((message, index) =>
+      this.#placeAndReplace(of, ids[index] as number, message),
+    )
   }
 
   take(queue: string, max: number, nowMs: number): Taken {
@@ -191,6 +199,19 @@ export class SqliteQueueTables implements QueueStore {
     const { due } = this.#sql.nextDue.get(of.number) as { due: number | null }
     const next = rank === null ? null : { rank, id: (of.unread.get(rank)?.afterId ?? 0) + 1 }
     return { messages, next, dueMs: due }
+  }
+
+  bodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
+    const number = this.#served.get(queue)?.number ?? null
+    const bodies: (string | null)[] = []
+    let charactersLeft = CHARACTERS_MAX
+    for (const id of ids) {
+      const row = this.#sql.body.get(id, number) as { body: string } | undefined
+      bodies.push(row?.body ?? null)
+      charactersLeft -= row?.body.length ?? 0
+      if (charactersLeft <= 0) break
+    }
+    return bodies
   }
 
   change(queue: string, changes: readonly QueueChange[]): void {
@@ -291,7 +312,7 @@ export class SqliteQueueTables implements QueueStore {
     const id = this.#nextId(message.sentMs)
     this.#sql.add.run(id, of.number, message.rank, body)
     this.#addKeys(of, [message])
-    return this.#place(of, id, message)
+    return this.#placeAndReplace(of, id, message)
   }
 
   /** The keys under which senders may repeat what they sent: those of a transaction in one row, which costs a fraction. */
@@ -319,6 +340,23 @@ export class SqliteQueueTables implements QueueStore {
     if (last.ends !== null) this.#sql.pruneFingerprints.run(of.number, last.ends)
   }
 
+  #placeAndReplace(of: Served, id: number, message: Omit<NewMessage, 'body'>): Added {
+    const added = this.#place(of, id, message)
+    const previous = message.replaceable && this.#replace(of, id, message.replaceable)
+    return previous === undefined ? added : { ...added, previous }
+  }
+
+  #replace(of: Served, newId: number, replaceable: Replaceable): PreviousMessage | undefined {
+    const before = this.#replaceKeys.exchange(of.number, newId, replaceable)
+    if (before === undefined || before.attempt > 0) return undefined
+    const { due, id, isHeld, name, rank } = before
+    const unread = of.unread.get(rank)
+    const isUnread = unread !== undefined && id > unread.afterId && id <= unread.lastId
+    const isRemoved = isHeld === 0 && (due !== null || isUnread)
+    if (isRemoved) this.#remove(id)
+    return { id, name, isRemoved }
+  }
+
   /** Who has a message that was added. */
   #place(
     of: Served,
@@ -344,6 +382,7 @@ export class SqliteQueueTables implements QueueStore {
   #remove(firstId: number, lastId = firstId): void {
     this.#sql.remove.run(firstId, lastId)
     this.#sql.removeDeliveries.run(firstId, lastId)
+    this.#replaceKeys.remove(firstId, lastId)
   }
 
   /** Ids of messages that were sent together follow one another, and a range of them is removed at once. @returns where it ends */
@@ -360,6 +399,7 @@ export class SqliteQueueTables implements QueueStore {
     const message = this.#sql.extract.get(id) as { body: string } | undefined
     if (message === undefined) return
     this.#sql.removeDeliveries.run(id, id)
+    this.#replaceKeys.remove(id, id)
     this.#sql.bury.run(id, queue, this.#nextId(0), letter, message.body)
   }
 }

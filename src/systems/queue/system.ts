@@ -35,7 +35,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
   actions: queueActions,
   subjects: { queue: queueSubject },
   includedRights: {
-    queue_send: ['queue_send_many'],
+    queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: ['queue_ack', 'queue_ack_many', 'queue_extend', 'queue_nack', 'queue_progress'],
   },
   whereNone: 'start a node with --enable-queue, or set enable_default_queue',

@@ -23,6 +23,10 @@ const queueMessageOptions = t.record({
   headers: t.mapOf(t.text()),
   /** Messages of one key are delivered one after another. */
   order_key: t.omittable(t.text()),
+  /** The message takes the place of the one with this key that waits for its first delivery. */
+  replace_key: t.omittable(t.text()),
+  /** A queue with `fair_share` serves these keys in turn. */
+  fair_key: t.omittable(t.text()),
 })
 export type QueueMessageOptions = t.RecordOf<typeof queueMessageOptions>
 

@@ -36,6 +36,15 @@ export interface QueueConfig {
   readonly max_in_flight: number
   /** Deliveries are spread out so that there are no more; null: as many as consumers take. */
   readonly max_deliveries_per_second: number | null
+  /**
+   * The queue serves the `fair_key`s of its messages in turn, one delivery each; messages without one share a key. Priorities and `order_key` order the
+   * messages within a key. Either limit for each key implies it.
+   */
+  readonly fair_share?: boolean | undefined
+  /** As `max_in_flight`, for each `fair_key`; null or absent: no limit. */
+  readonly max_in_flight_per_key?: number | null | undefined
+  /** As `max_deliveries_per_second`, for each `fair_key`. */
+  readonly max_deliveries_per_second_per_key?: number | null | undefined
 }
 
 export interface QueueSendResult {
@@ -103,6 +112,8 @@ export interface QueueStatistics {
   readonly messages_refused: number
   readonly messages_duplicate: number
   readonly messages_redriven: number
+  /** Removed for a newer message with the same `replace_key`. */
+  readonly messages_replaced: number
   readonly current_queue_size: number
   readonly current_in_flight_count: number
   readonly dead_letters: number
@@ -156,6 +167,20 @@ export interface QueueSchedule {
   readonly due_at: number
 }
 
+/** Messages that are ready, and wait for a limit of their `fair_key`. */
+export interface HeldByKey {
+  readonly messages: number
+  /** The ten keys with the most. */
+  readonly keys: readonly HeldKey[]
+}
+
+export interface HeldKey {
+  /** Empty: messages without a key. */
+  readonly key: string
+  readonly messages: number
+  readonly limit: 'max_deliveries_per_second_per_key' | 'max_in_flight_per_key'
+}
+
 export interface QueueInfo {
   readonly name: string
   /** It delivers nothing until it is resumed. */
@@ -170,6 +195,8 @@ export interface QueueInfo {
   readonly schedules: readonly QueueSchedule[]
   /** The latest reports, the newest last. */
   readonly progress: readonly QueueProgress[]
+  /** Absent: the queue has no limits for each key. */
+  readonly held_by_key?: HeldByKey
 }
 
 /** Of all queues of a node. */

@@ -138,6 +138,7 @@ export class QueueNumbers {
       consumers,
       inFlight,
       delayed: queue.delayedCount,
+      held: queue.heldByKey()?.messages,
       now,
     })
     const known = this.#verdicts.get(name)
@@ -246,6 +247,8 @@ interface QueueState {
   readonly inFlight: number
   /** Of those that wait. */
   readonly delayed: number
+  /** Messages that a limit of their key holds. */
+  readonly held?: number | undefined
   readonly now: number
 }
 
@@ -276,6 +279,7 @@ function flowOf(state: QueueState): StateOfQueue {
   if (isPaused) return plain('paused', 'paused', 'drained')
   if (waiting === 0) return plain('idle', 'empty')
   if (delayed >= waiting) return plain('later', 'all wait for their time')
+  if (delayed + (state.held ?? 0) >= waiting) return plain('later', 'limits for each key hold them')
   if (consumers === 0 && inFlight === 0)
     return plain('stuck', 'messages wait for a consumer', 'drained')
   if (rates === undefined) return plain('steady', 'not known yet')

@@ -13,6 +13,7 @@ import { logOncePer } from '../../../telemetry/index.ts'
 import {
   type DeadLetterReason,
   errorLine,
+  type HeldByKey,
   type QueueConfig,
   type QueueMessage,
   type QueueMessageGuarantee,
@@ -32,13 +33,21 @@ import { QueueMessageTooLargeError, SharedQueueError } from '../core/errors.ts'
 import { deliverAtOnce } from '../core/fire-and-forget.ts'
 import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
 import { fitting } from '../core/message-size.ts'
-import type { DurableCalls, Queue, SharedView, UnfinishedMessages } from '../core/queue.ts'
+import type {
+  DurableCalls,
+  PreparedSend,
+  Queue,
+  SharedView,
+  UnfinishedMessages,
+} from '../core/queue.ts'
 import { type QueueInit, QueueState } from '../core/queue-state.ts'
 import type { ReceiveRequest, Receiver } from '../core/receivers.ts'
 import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { sendResult } from '../core/send-result.ts'
 import type { HeldMessages, Rejection, StoredMessage } from '../core/stored-message.ts'
 import type { QueueSubscriptionInit } from '../core/subscriptions.ts'
+import { isFair, NO_KEY } from '../keys/key-options.ts'
+import { SharedFairShare } from '../keys/shared-fair-share.ts'
 import type { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import { type CountedError, ErrorCounts } from '../observability/error-counts.ts'
 import { queueStatistics } from '../observability/statistics.ts'
@@ -75,6 +84,8 @@ export class SharedQueue implements Queue {
   readonly #store: SharedQueueStore
   readonly #onDelivered: SharedQueueInit['onDelivered']
   readonly #pushed: PushedMessages
+  /** Undefined: the queue does not serve keys in turn. */
+  readonly #fairShare: SharedFairShare | undefined
   /** Topic patterns, by subscription. */
   readonly #topics = new Map<string, string>()
   readonly #warnings: ReturnType<typeof logOncePer>
@@ -130,6 +141,9 @@ export class SharedQueue implements Queue {
     this.#onDelivered = init.onDelivered
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
     this.#startedAt = clock.wall()
+    this.#fairShare = isFair(init.config)
+      ? new SharedFairShare(init.store, init.number, init.config)
+      : undefined
     this.#pushed = new PushedMessages(clock, {
       complete: ({ attempt, message }) =>
         this.#complete({ id: message.message_id, consumer: undefined, attempt }),
@@ -147,6 +161,7 @@ export class SharedQueue implements Queue {
       id: init.id,
       services: () => this.#services,
       refresh: () => this.#refresh(),
+      prepare: (...args) => this.#prepare(...args),
     }
   }
 
@@ -290,6 +305,10 @@ export class SharedQueue implements Queue {
     return this.#delayed
   }
 
+  heldByKey(): HeldByKey | undefined {
+    return this.#fairShare?.held
+  }
+
   get idleSeconds(): number {
     return (this.#state.env.clock.monotonic() - this.#state.lastDeliveryMs) / 1000
   }
@@ -383,6 +402,8 @@ export class SharedQueue implements Queue {
     // For messages of which this node got no notice.
     if (this.#waiting > state.delayed) this.serve()
     void this.#removeOld().catch(() => {})
+    if (this.#fairShare?.isLooking === false)
+      void this.#fairShare.look(state.waiting - state.delayed)
   }
 
   /** @param services who got its messages lately */
@@ -393,6 +414,12 @@ export class SharedQueue implements Queue {
   /** A consumer of any node had not acknowledged a message in time. */
   timedOut(messageId: string, isDead: boolean): void {
     this.#failed(messageId, isDead, 'Max retries exceeded')
+  }
+
+  /** A message was removed for a newer one with its `replace_key`. */
+  replaced(messageId: string): void {
+    this.#waiting = Math.max(0, this.#waiting - 1)
+    this.#state.replaced(messageId)
   }
 
   // --- send ---
@@ -440,6 +467,19 @@ export class SharedQueue implements Queue {
     return sendResult(env.clock, id, null, clusterIds)
   }
 
+  #prepare(...[topic, payload, given, asked]: Parameters<SharedView['prepare']>): PreparedSend {
+    const { counts, defaults, env } = this.#state
+    const options = sendOptions(this.name, given, defaults)
+    const problem = this.#state.sendProblem(this.#waiting, { topic, payload, options })
+    if (problem !== undefined) {
+      counts.messages_refused++
+      return { problem }
+    }
+    const id = asked ?? env.random.ulid()
+    const message = this.#state.createMessage(id, topic, payload, 'at_least_once', options)
+    return { row: JSON.stringify(this.#rowOf(message, asked)) }
+  }
+
   #rowOf(
     message: QueueMessage,
     repeatKey: string | undefined,
@@ -451,6 +491,8 @@ export class SharedQueue implements Queue {
       topic,
       rank: this.#state.rankOf(message),
       key: options.order_key ?? null,
+      fairKey: this.#fairShare && (options.fair_key ?? NO_KEY),
+      replaceKey: options.replace_key,
       body: storedText(message, defaults),
       delaySeconds: options.delay_seconds,
       deliveriesMax: this.#state.deliveriesMax(message),
@@ -557,6 +599,7 @@ export class SharedQueue implements Queue {
         topics: consumer !== undefined || patterns.includes('#') ? null : patterns,
         lifetimeSeconds: config.message_ttl_seconds,
         perSecond: config.max_deliveries_per_second,
+        keyLimits: this.#fairShare?.limits,
       })
       .finally(() => {
         this.#asked -= wanted
@@ -619,7 +662,7 @@ export class SharedQueue implements Queue {
       if (removed === undefined) return false
       const { hasKey, ms } = removed
       this.#removeFromFlight()
-      if (hasKey) this.changed()
+      if (hasKey || (this.config.max_in_flight_per_key ?? null) !== null) this.changed()
       counts.messages_acknowledged++
       outcomes.complete(ms)
       observer?.acknowledged(this.name, { message_id: claim.id }, ms)
@@ -756,6 +799,7 @@ export class SharedQueue implements Queue {
       this.#store.notes(this.number, NOTES_LISTED),
     ])
     for (const state of states) this.observed(state)
+    await this.#fairShare?.look(this.#waiting - this.#delayed)
     this.#progress = notes.map(({ attempt, consumer, id, progress, reportedAt }) => ({
       message_id: id,
       subscriber_id: consumer,

@@ -214,6 +214,9 @@ class SharedQueues {
     identify(nodeId())
     this.#apply(found)
     shared.onWake((number) => this.#numbered(number)?.serve())
+    shared.onReplaced((replaced) => {
+      for (const { id, queue } of replaced) this.#numbered(queue)?.replaced(id)
+    })
     this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
     this.#cancels.add(env.timers.every(TIDY_MS, () => void shared.tidy().catch(() => {})))
     void this.#watch()

@@ -9,6 +9,7 @@ import {
   type QueueMessageGuarantee,
   type QueueSendOptions,
 } from '../../../wire/index.ts'
+import { announcedKeys } from '../keys/key-options.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
 
 /** Of all queues of a node. */
@@ -98,7 +99,13 @@ const textMap: OptionRule = {
   wanted: 'an object of texts',
 }
 
-const CONFIG_RULES: { readonly [K in keyof QueueConfig]: OptionRule } = {
+const rate: OptionRule = {
+  holds: (value) => isNumber(value, 0.0001, COUNT_MAX),
+  wanted: 'a number from 0.0001 on',
+}
+
+/** The options about keys have no defaults: a queue that does not use them is stored as the last release knows it. */
+const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   queue_type: wordOf(...QUEUE_TYPES),
   max_size: countFrom(1),
   default_visibility_timeout_seconds: positiveSeconds,
@@ -114,14 +121,17 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]: OptionRule } = {
   retry_backoff_max_seconds: seconds,
   hold_without_subscribers: flag,
   max_in_flight: countFrom(1),
-  max_deliveries_per_second: orNull({
-    holds: (value) => isNumber(value, 0.0001, COUNT_MAX),
-    wanted: 'a number from 0.0001 on',
-  }),
+  max_deliveries_per_second: orNull(rate),
+  fair_share: flag,
+  max_in_flight_per_key: orNull(countFrom(1)),
+  max_deliveries_per_second_per_key: orNull(rate),
 }
 
-/** Of the key that orders messages. */
 const KEY_CHARACTERS_MAX = 255
+const key: OptionRule = {
+  holds: (value) => typeof value === 'string' && value !== '' && value.length <= KEY_CHARACTERS_MAX,
+  wanted: `a text of 1 to ${KEY_CHARACTERS_MAX} characters`,
+}
 
 const OPTION_RULES: { readonly [K in keyof ConcreteQueueOptions]-?: OptionRule } = {
   priority: anyInteger,
@@ -131,11 +141,9 @@ const OPTION_RULES: { readonly [K in keyof ConcreteQueueOptions]-?: OptionRule }
   acknowledgment_timeout_seconds: positiveSeconds,
   required_acknowledgments: countFrom(1),
   headers: textMap,
-  order_key: {
-    holds: (value) =>
-      typeof value === 'string' && value !== '' && value.length <= KEY_CHARACTERS_MAX,
-    wanted: `a text of 1 to ${KEY_CHARACTERS_MAX} characters`,
-  },
+  order_key: key,
+  replace_key: key,
+  fair_key: key,
 }
 
 /** @throws QueueOptionError */
@@ -271,7 +279,8 @@ const NO_HEADERS: Readonly<Record<string, string>> = {}
 
 /** What others should know of a queue to send to it: texts, as metadata of the catalog are. */
 export function announcedConfig(config: QueueConfig): Readonly<Record<string, string>> {
-  return Object.fromEntries(ANNOUNCED.map((option) => [option, String(config[option])]))
+  const options = Object.fromEntries(ANNOUNCED.map((option) => [option, String(config[option])]))
+  return { ...options, keys: announcedKeys(config) }
 }
 
 /** The configuration as far as a queue of another node announces it, the protocol's defaults for the rest: what senders fill in there. */

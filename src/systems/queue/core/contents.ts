@@ -1,11 +1,14 @@
 /** What waits in a queue, looked at (peek) or removed as a whole (purge). What is in flight stays as it is. */
-import type { WaitingQueueMessage } from '../../../wire/index.ts'
+import type { QueueMessage, WaitingQueueMessage } from '../../../wire/index.ts'
 import type { MessageStore } from '../storage/message-store.ts'
+import { andThen } from './and-then.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import { comesBefore } from './message-heap.ts'
 import { fitting } from './message-size.ts'
 import type { PendingMessages } from './pending-messages.ts'
 import type { StoredMessage } from './stored-message.ts'
+
+type WholeMessages = ReadonlyMap<StoredMessage, QueueMessage>
 
 export class Contents {
   readonly #state: LocalQueueState
@@ -47,6 +50,11 @@ export class Contents {
     return !this.#state.isClosed
   }
 
+  /** The messages with their payloads, which a fair queue may have to read. @throws StorageError (by way of the promise) */
+  whole(all: readonly StoredMessage[]): WholeMessages | Promise<WholeMessages> {
+    return this.#store?.payloads?.whole(all) ?? new Map(all.map((one) => [one, one.message]))
+  }
+
   /** Removes a message that waits. */
   remove(stored: StoredMessage): void {
     const { journal, messages } = this.#state
@@ -55,7 +63,7 @@ export class Contents {
     journal?.record(['remove', stored.order])
   }
 
-  /** In the order of delivery, delayed ones last; as many as `bytesMax` bytes hold. @throws QueueMessageTooLargeError for less than the first */
+  /** In the order of delivery (of a fair queue: as if all had one key), delayed ones last; as many as `bytesMax` bytes hold. @throws QueueMessageTooLargeError for less than the first */
   async peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]> {
     const backlog = this.#store?.backlog
     for (;;) {
@@ -65,11 +73,10 @@ export class Contents {
       const fetching = isMissing ? backlog?.fetching : undefined
       if (fetching === undefined) {
         const first = [...ready, ...delayed(found)].slice(0, limit)
-        return fitting(
-          this.#state.name,
-          first.map((stored) => this.#shown(stored)),
-          bytesMax,
-        )
+        return andThen(this.whole(first), (whole) => {
+          const shown = [...whole].map(([stored, message]) => this.#shown(stored, message))
+          return fitting(this.#state.name, shown, bytesMax)
+        })
       }
       await fetching
       backlog?.checkReadable()
@@ -99,7 +106,7 @@ export class Contents {
     return found.length
   }
 
-  #shown({ attempt, message, place, readyMs }: StoredMessage): WaitingQueueMessage {
+  #shown({ attempt, place, readyMs }: StoredMessage, message: QueueMessage): WaitingQueueMessage {
     const { clock } = this.#state.env
     const ready_at =
       place === 'delayed' ? clock.wall() + (readyMs - clock.monotonic()) / 1000 : null

@@ -52,8 +52,9 @@ export class DeliveryRounds {
     let left = DELIVERIES_PER_ROUND
     if (this.#hasSubscribers) {
       for (; left > 0 && this.#canDeliver(); left--) {
-        const stored = this.#pending.takeReady()
-        if (stored === undefined) break
+        const stored = this.#pending.firstReady()
+        if (stored === undefined || this.#isPagedOut(stored)) break
+        this.#pending.take(stored)
         this.#push(stored)
       }
     }
@@ -76,7 +77,7 @@ export class DeliveryRounds {
     let bytesLeft = bytesMax ?? Number.POSITIVE_INFINITY
     while (out.length < max && !this.#state.isClosed) {
       const stored = this.#canDeliver() ? this.#pending.first() : undefined
-      if (stored === undefined) break
+      if (stored === undefined || this.#isPagedOut(stored)) break
       if (bytesMax !== undefined) {
         const { message } = stored
         const bytes = messageBytes(message)
@@ -85,7 +86,7 @@ export class DeliveryRounds {
         if (bytes > bytesLeft) break
         bytesLeft -= bytes
       }
-      this.#pending.takeFirst()
+      this.#pending.take(stored)
       out.push(this.#lifecycle.receive(stored, request))
     }
     return out
@@ -100,6 +101,7 @@ export class DeliveryRounds {
     const receiver = receivers.first
     if (receiver?.request.takesUnstored !== true || this.isStoreAhead()) return false
     if (this.#hasSubscribers || this.#state.isStopped || !limits.allowsUnstored) return false
+    if (this.#state.fairShare !== undefined) return false
     const { bytesMax } = receiver.request
     if (bytesMax !== undefined && messageBytes(message) > bytesMax) return false
     const stored = this.#lifecycle.create(message, 0, 0)
@@ -113,11 +115,25 @@ export class DeliveryRounds {
   /** Whether a message that is in the store only goes before all others. It is being fetched then. */
   isStoreAhead(): boolean {
     if (this.#store === undefined) return false
+    if (this.#state.fairShare !== undefined) return this.#isStoreAheadOfTurns(this.#store)
     const first = this.#pending.first()
     return (
       (first !== undefined || this.#pending.blocked < BLOCKED_MAX) &&
       this.#store.backlog.goesBefore(first)
     )
+  }
+
+  /** In a fair queue any stored message that is ready may go first. */
+  #isStoreAheadOfTurns({ backlog }: MessageStore): boolean {
+    if (backlog.goesBefore(undefined)) return true
+    const first = this.#state.isStopped ? undefined : this.#pending.first()
+    return first !== undefined && this.#isPagedOut(first)
+  }
+
+  /** Whether the payload of the next message is in the store only. It is being fetched then. */
+  #isPagedOut(next: StoredMessage): boolean {
+    if (next.isPagedOut) this.#store?.payloads?.pageIn(next)
+    return next.isPagedOut
   }
 
   /** Whether messages are for subscribers. Without any, they wait or become dead letters, as the configuration says. */

@@ -13,6 +13,7 @@ import {
   type QueueSendResult,
   type RawJson,
 } from '../../../wire/index.ts'
+import type { Replacements } from '../keys/replacements.ts'
 import type { DuplicateKeys, MessageStore } from '../storage/message-store.ts'
 import { sendOptions } from './config.ts'
 import { Deduplication, fingerprintOf } from './deduplication.ts'
@@ -35,6 +36,7 @@ export class Enqueuer {
   readonly #pending: PendingMessages
   readonly #lifecycle: MessageLifecycle
   readonly #rounds: DeliveryRounds
+  readonly #replacements: Replacements
   /** Undefined: the queue is in memory only. */
   readonly #store: MessageStore | undefined
   /** Undefined: the queue does not look for duplicates. */
@@ -50,6 +52,7 @@ export class Enqueuer {
     pending: PendingMessages,
     lifecycle: MessageLifecycle,
     rounds: DeliveryRounds,
+    replacements: Replacements,
     store: MessageStore | undefined,
   ) {
     const { config, env } = state
@@ -57,6 +60,7 @@ export class Enqueuer {
     this.#pending = pending
     this.#lifecycle = lifecycle
     this.#rounds = rounds
+    this.#replacements = replacements
     this.#store = store
     this.#deduplication = config.enable_deduplication
       ? new Deduplication(env.clock, config.deduplication_window_seconds * 1000)
@@ -199,17 +203,17 @@ export class Enqueuer {
     const { message } = outcome
     if (guarantee === 'fire_and_forget') return deliverAtOnce(this.#state, message)
     const store = this.#store
-    if (store === undefined) return this.#enqueue(message, undefined)
+    if (store === undefined) {
+      const result = this.#enqueue(message, undefined)
+      if (outcome.replaceKey !== undefined) this.#replacements.enqueued(outcome.replaceKey, message)
+      return result
+    }
     if (!isBlocking)
       return (
         (this.#isFirst(outcome) && this.#deliverWhileStoring(store, outcome)) ||
         this.#storeAndEnqueue(store, outcome)
       )
-    try {
-      return this.#enqueue(message, store.addNow(message, outcome))
-    } catch (error) {
-      return this.#notStored(outcome, error)
-    }
+    return this.#storeNowAndEnqueue(store, outcome)
   }
 
   /** The answer to a sender that repeats an accepted message. */
@@ -243,6 +247,7 @@ export class Enqueuer {
       fingerprint:
         text === undefined ? undefined : { text, forMs: this.#deduplication?.accepted(text) ?? 0 },
       repeatKey,
+      replaceKey: options.replace_key,
     }
   }
 
@@ -263,8 +268,10 @@ export class Enqueuer {
     counts.messages_sent++
     observer?.sent(name, message)
     if (added === undefined) this.#lifecycle.enqueue(message, this.#nextOrder++, delay)
-    else if (added.isKept && !this.#state.isClosed)
+    else if (added.isKept && !this.#state.isClosed) {
       this.#lifecycle.enqueue(message, added.id, delay)
+      this.#store?.limitMemory(message)
+    }
     return sendResult(env.clock, message.message_id, null, clusterIds)
   }
 
@@ -276,10 +283,25 @@ export class Enqueuer {
     try {
       const added = await store.add(message, accepted)
       this.#arriving--
-      return this.#enqueue(message, added)
+      const result = this.#enqueue(message, added)
+      // The journal retries a removal that fails, and the new message is stored in any case.
+      if (this.#replacements.stored(added)) await this.#state.journal?.written().catch(() => {})
+      return result
     } catch (error) {
       this.#arriving--
       return this.#notStored(accepted, error)
+    }
+  }
+
+  #storeNowAndEnqueue(store: MessageStore, accepted: Accepted): QueueSendResult {
+    let result: QueueSendResult | undefined
+    try {
+      const added = store.addNow(accepted.message, accepted)
+      result = this.#enqueue(accepted.message, added)
+      if (this.#replacements.stored(added)) this.#state.journal?.writeNow()
+      return result
+    } catch (error) {
+      return result ?? this.#notStored(accepted, error)
     }
   }
 

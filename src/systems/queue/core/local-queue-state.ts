@@ -1,5 +1,7 @@
 /** What the parts of a {@link LocalQueue} share: its messages, and what decides whether they are delivered now. */
 import { TransientMap } from '../../../base/index.ts'
+import { FairShare } from '../keys/fair-share.ts'
+import { isFair } from '../keys/key-options.ts'
 import { ErrorCounts } from '../observability/error-counts.ts'
 import { ProgressNotes } from '../observability/progress-notes.ts'
 import { Journal, type QueuePlace } from '../storage/journal.ts'
@@ -24,6 +26,8 @@ export class LocalQueueState extends QueueState {
   readonly journal: Journal | undefined
   readonly rounds: RoundScheduler
   readonly limits: DeliveryLimits
+  /** Undefined: the queue does not serve keys in turn. */
+  readonly fairShare: FairShare | undefined
   readonly progress: ProgressNotes
 
   /** Messages are being moved to the queue of another node, and none is delivered. */
@@ -40,6 +44,7 @@ export class LocalQueueState extends QueueState {
     this.journal = place && new Journal(env, name, place)
     this.rounds = new RoundScheduler(env.timers, place !== undefined)
     this.limits = new DeliveryLimits(name, config, env, this.rounds)
+    this.fairShare = isFair(config) ? new FairShare(env, config, this.rounds) : undefined
     this.progress = new ProgressNotes(env.clock)
   }
 

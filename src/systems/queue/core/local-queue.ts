@@ -6,6 +6,7 @@
  */
 import type {
   DeadLetter,
+  HeldByKey,
   QueueConfig,
   QueueMessageGuarantee,
   QueueProgress,
@@ -16,6 +17,8 @@ import type {
   ReceivedQueueMessage,
   WaitingQueueMessage,
 } from '../../../wire/index.ts'
+import { hasKeyLimits } from '../keys/key-options.ts'
+import { Replacements } from '../keys/replacements.ts'
 import type { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import type { CountedError } from '../observability/error-counts.ts'
 import { queueStatistics } from '../observability/statistics.ts'
@@ -84,8 +87,15 @@ export class LocalQueue implements Queue {
       this.#acknowledgements,
       this.#store,
     )
-    this.#enqueuer = new Enqueuer(state, pending, this.#lifecycle, this.#rounds, this.#store)
     this.#contents = new Contents(state, pending, this.#store)
+    this.#enqueuer = new Enqueuer(
+      state,
+      pending,
+      this.#lifecycle,
+      this.#rounds,
+      new Replacements(state, this.#contents),
+      this.#store,
+    )
     this.moves = new MessageTransfer(state, this.#contents, this.#enqueuer, this.#store)
     this.operations = new LocalOperations(
       state,
@@ -227,6 +237,10 @@ export class LocalQueue implements Queue {
     return this.#pending.delayed
   }
 
+  heldByKey(): HeldByKey | undefined {
+    return hasKeyLimits(this.config) ? this.#state.fairShare?.held() : undefined
+  }
+
   get idleSeconds(): number {
     return (this.#state.env.clock.monotonic() - this.#state.lastDeliveryMs) / 1000
   }
@@ -282,6 +296,7 @@ export class LocalQueue implements Queue {
     this.#pending.close()
     this.#lifecycle.close()
     limits.close()
+    this.#state.fairShare?.close()
     receivers.close()
     this.#enqueuer.sends.close()
     journal?.close()

@@ -52,6 +52,13 @@ export class MessageHeap<T extends Ordered> {
     return first
   }
 
+  /** The first so many, in their order. They stay. */
+  peek(count: number): T[] {
+    const first = Array.from({ length: Math.min(count, this.size) }, () => this.takeFirst() as T)
+    for (const message of first) this.add(message)
+    return first
+  }
+
   /** One of these messages has ended: its `isGone` is true. */
   noteGone(): void {
     this.#gone++

@@ -143,6 +143,7 @@ export class MessageLifecycle {
     stored.failure = undefined
     this.#state.lastDeliveryMs = stored.deliveredMs
     limits.begin()
+    this.#state.fairShare?.begin(stored)
     this.#pending.begin(stored)
     if (stored.early === undefined) journal?.recordDelivery(stored)
   }
@@ -323,6 +324,7 @@ export class MessageLifecycle {
     stored.place = 'gone'
     this.#state.progress.delete(stored)
     this.#state.limits.end()
+    this.#state.fairShare?.end(stored)
   }
 
   close(): void {

@@ -51,8 +51,8 @@ export function fitting<M extends QueueMessage>(
 }
 
 function besidesPayload({ options, topic }: Sized): number {
-  const { headers, order_key: key } = options
-  let characters = topic.length + (key?.length ?? 0)
+  const { fair_key = '', headers, order_key = '', replace_key = '' } = options
+  let characters = topic.length + fair_key.length + order_key.length + replace_key.length
   for (const name in headers) characters += name.length + (headers[name]?.length ?? 0) + 1
   return FIELDS_BYTES + characters * CHARACTER_BYTES
 }

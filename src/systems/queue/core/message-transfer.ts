@@ -87,11 +87,10 @@ export class MessageTransfer {
     if (this.#found.length === 0) await this.#find()
     const out: LeavingMessage[] = []
     let bytes = 0
-    while (this.#found.length > out.length && out.length < max) {
-      const stored = this.#found[out.length] as StoredMessage
-      bytes += messageBytes(stored.message)
+    for (const [stored, message] of await this.#contents.whole(this.#found.slice(0, max))) {
+      bytes += messageBytes(message)
       if (bytes > bytesMax && out.length > 0) break
-      out.push(this.#leavingMessage(stored))
+      out.push(this.#leavingMessage(stored, message))
     }
     if (out.length > 0) return out
     for (const { letter, number } of this.#state.deadLetters.first(max)) {
@@ -163,8 +162,8 @@ export class MessageTransfer {
     }
   }
 
-  #leavingMessage(stored: StoredMessage): LeavingMessage {
-    const { message, order: number, place, readyMs } = stored
+  #leavingMessage(stored: StoredMessage, message: QueueMessage): LeavingMessage {
+    const { order: number, place, readyMs } = stored
     const delay_seconds =
       place === 'delayed' ? Math.max(0, (readyMs - this.#state.env.clock.monotonic()) / 1000) : 0
     const options = { ...message.options, delay_seconds }

@@ -13,10 +13,20 @@ import { comesBefore, MessageHeap } from './message-heap.ts'
 import { OrderKeys } from './order-keys.ts'
 import type { StoredMessage } from './stored-message.ts'
 
+/** Messages in the order of delivery: a heap, or the lanes of a fair queue. */
+interface Line {
+  readonly size: number
+  add(stored: StoredMessage): void
+  first(): StoredMessage | undefined
+  takeFirst(): void
+  noteGone(stored: StoredMessage): void
+  takeAll(): StoredMessage[]
+}
+
 export class PendingMessages {
   readonly #state: LocalQueueState
-  readonly #ready = new MessageHeap<StoredMessage>()
-  readonly #unwanted = new MessageHeap<StoredMessage>()
+  readonly #ready: Line
+  readonly #unwanted: Line
   readonly #keys = new OrderKeys()
   /** When delayed messages become ready, and when messages expire. */
   readonly #deadlines: DeadlineQueue<StoredMessage>
@@ -26,6 +36,8 @@ export class PendingMessages {
   constructor(state: LocalQueueState) {
     const { clock, timers } = state.env
     this.#state = state
+    this.#ready = state.fairShare?.ready ?? new MessageHeap()
+    this.#unwanted = state.fairShare?.unwanted ?? new MessageHeap()
     this.#deadlines = new DeadlineQueue({
       clock,
       timers,
@@ -65,9 +77,9 @@ export class PendingMessages {
     }
   }
 
-  /** Takes the first message for subscribers. */
-  takeReady(): StoredMessage | undefined {
-    return this.#take(false)
+  /** The first message for subscribers. It stays. */
+  firstReady(): StoredMessage | undefined {
+    return this.#first(false)
   }
 
   /** The first message for a consumer that receives. It stays. */
@@ -75,9 +87,11 @@ export class PendingMessages {
     return this.#first(true)
   }
 
-  /** As {@link first}, and removes it. */
-  takeFirst(): StoredMessage | undefined {
-    return this.#take(true)
+  /** Removes what {@link first} or {@link firstReady} has just returned. */
+  take(stored: StoredMessage): void {
+    const line = stored.place === 'unwanted' ? this.#unwanted : this.#ready
+    line.takeFirst()
+    this.#clearDeadline(stored)
   }
 
   /** No subscription matches the message. Others of its key need not wait for it. */
@@ -164,33 +178,26 @@ export class PendingMessages {
 
   #noteGone(stored: StoredMessage, place: StoredMessage['place']): void {
     if (place === 'delayed') this.delayed--
-    else if (place === 'ready') this.#ready.noteGone()
-    else if (place === 'unwanted') this.#unwanted.noteGone()
+    else if (place === 'ready') this.#ready.noteGone(stored)
+    else if (place === 'unwanted') this.#unwanted.noteGone(stored)
     else this.#keys.noteGone(stored)
-  }
-
-  #take(isReceiving: boolean): StoredMessage | undefined {
-    const stored = this.#first(isReceiving)
-    if (stored === undefined) return undefined
-    this.#firstHeap(isReceiving).takeFirst()
-    this.#clearDeadline(stored)
-    return stored
   }
 
   /** The first message that has not expired, for the timer may be late, and that waits for no other. */
   #first(isReceiving: boolean): StoredMessage | undefined {
     for (;;) {
-      const stored = this.#firstHeap(isReceiving).first()
+      const line = this.#firstLine(isReceiving)
+      const stored = line.first()
       if (stored === undefined) return undefined
       const isExpired = stored.expiresMs <= this.#state.env.clock.monotonic()
       if (!isExpired && !(this.#keys.isUsed && this.#keys.blocks(stored))) return stored
-      this.#firstHeap(isReceiving).takeFirst()
+      line.takeFirst()
       if (isExpired) this.#expire(stored)
     }
   }
 
   /** Where the first message is: among those that no subscriber wants only if the consumer receives. */
-  #firstHeap(isReceiving: boolean): MessageHeap<StoredMessage> {
+  #firstLine(isReceiving: boolean): Line {
     const unwanted = isReceiving ? this.#unwanted.first() : undefined
     if (unwanted === undefined) return this.#ready
     const ready = this.#ready.first()

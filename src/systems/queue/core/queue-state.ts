@@ -10,6 +10,7 @@ import {
   type QueueSendResult,
   RawJson,
 } from '../../../wire/index.ts'
+import { isFair, unfairProblem } from '../keys/key-options.ts'
 import { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import { newCounts } from '../observability/statistics.ts'
 import { defaultOptions } from './config.ts'
@@ -97,6 +98,8 @@ export class QueueState {
   /** Why a message is not accepted; undefined: it is. @param waiting messages in the queue */
   sendProblem(waiting: number, message: Sized): string | undefined {
     if (waiting >= this.config.max_size) return 'Queue at maximum capacity'
+    if (message.options.fair_key !== undefined && !isFair(this.config))
+      return unfairProblem(this.name)
     return exceeds(message, this.messageBytesMax)
       ? `Message has more bytes than could leave its node again (${this.messageBytesMax})`
       : undefined
@@ -118,6 +121,12 @@ export class QueueState {
       options,
       created_at: this.env.clock.wall(),
     }
+  }
+
+  /** A message was removed for a newer one with its `replace_key`. */
+  replaced(messageId: string): void {
+    this.counts.messages_replaced++
+    if (this.log.debugOn) this.log.debug(`replaced queue=${this.name} id=${messageId}`)
   }
 
   refused(messageId: string, why: string): QueueSendResult {

@@ -2,6 +2,7 @@
 import type { SharedService } from '../../../storage/index.ts'
 import type {
   DeadLetter,
+  HeldByKey,
   QueueConfig,
   QueueMessageGuarantee,
   QueueProgress,
@@ -29,7 +30,17 @@ export interface SharedView {
   services(): readonly QueueService[]
   /** Brings counts and notes up to date, which are half a second old otherwise. @throws StorageError (by way of the promise) */
   refresh(): Promise<void>
+  /** Checks a message as a send does, and stores nothing: a program inserts it within a transaction of its own. @throws QueueOptionError */
+  prepare(
+    topic: string,
+    payload: RawJson,
+    options: QueueSendOptions,
+    id: string | undefined,
+  ): PreparedSend
 }
+
+/** The argument of `mpreg.send_prepared` in the database, or why the queue does not accept the message. */
+export type PreparedSend = { readonly row: string } | { readonly problem: string }
 
 /** What a node delivered to a consumer; without a name: to subscribers of the node. */
 export type QueueService = Omit<SharedService, 'queue'>
@@ -82,6 +93,8 @@ export interface Queue {
   readonly subscriptionCount: number
   /** Of the messages that wait: those whose time has not come. */
   readonly delayedCount: number
+  /** Of the others: those that a limit of their key holds. Undefined: the queue has no such limits. */
+  heldByKey(): HeldByKey | undefined
   /** Since a consumer got a message, or since the queue was made. */
   readonly idleSeconds: number
   /** It had messages before this process had it: what became of others is not known here. */

@@ -42,7 +42,9 @@ export interface Rejection {
 }
 
 export class StoredMessage implements Ordered {
-  readonly message: QueueMessage
+  message: QueueMessage
+  /** Its payload is in the store only: see {@link PagedPayloads}. */
+  isPagedOut = false
   readonly rank: number
   order: number
   /** Set while the message is being stored and a consumer has it already. It has no place among the others yet. */

@@ -17,6 +17,7 @@ export const QUEUE_FUNCTIONS = {
   queue_nack: 'anywhere',
   queue_pause: 'anywhere',
   queue_peek: 'anywhere',
+  queue_prepare_send: 'anywhere',
   queue_progress: 'anywhere',
   queue_purge: 'anywhere',
   queue_receive: 'anywhere',
@@ -57,7 +58,7 @@ export const messageGuarantee = optional(
 )
 export const messageOptions = optional(
   'dict | None',
-  'priority, delay_seconds, max_retries, headers and others',
+  'priority, delay_seconds, max_retries, headers, replace_key, fair_key and others',
 )
 export const messageId = optional(
   'str | None',

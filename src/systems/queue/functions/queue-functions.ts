@@ -13,6 +13,7 @@ import { QueueAccess, type QueueFunctionsDeps } from './queue-access.ts'
 import { scheduleFunctions } from './schedule-functions.ts'
 import { sendFunctions } from './send-functions.ts'
 import { topicFunctions } from './topic-functions.ts'
+import { transactionFunction } from './transaction-function.ts'
 
 export function queueFunctions(deps: QueueFunctionsDeps): SystemFunction[] {
   const { host, queues } = deps
@@ -20,6 +21,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): SystemFunction[] {
   return [
     ...creationFunctions(access, deps),
     ...sendFunctions(host, queues),
+    transactionFunction(access),
     ...consumerFunctions(access, deps),
     ...inspectFunctions(access, deps),
     ...controlFunctions(access),

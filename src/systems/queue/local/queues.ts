@@ -384,6 +384,7 @@ export class LocalQueues {
     const queue = this.#queues.get(name)
     if (queue === undefined) return undefined
     const routes = this.#routes.of(name)
+    const held = queue.heldByKey()
     return {
       name,
       paused: queue.isPaused,
@@ -396,6 +397,7 @@ export class LocalQueues {
       ),
       schedules: this.#schedules.of(name),
       progress: queue.progress(),
+      ...(held && { held_by_key: held }),
     }
   }
 

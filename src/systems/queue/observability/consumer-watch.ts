@@ -256,13 +256,18 @@ function lookAt(queue: Queue, counts: QueueStatistics, known: WatchedQueue, nowM
   outcomes.longestMs = 0
   const done = doneIn(queue)
   const isBlocked =
-    !queue.isPaused && inFlight > 0 && waiting > queue.delayedCount && done === known.done
+    !queue.isPaused && inFlight > 0 && waiting > notReadyIn(queue) && done === known.done
   if (isBlocked) known.blockedMs ??= known.lookedMs ?? nowMs
   else known.blockedMs = undefined
   known.done = done
   const unattendedMs = unattendedSince(queue, counts, nowMs)
   known.unattendedMs = unattendedMs && (known.unattendedMs ?? unattendedMs)
   known.lookedMs = nowMs
+}
+
+/** Waiting messages that no consumer could get now. */
+function notReadyIn(queue: Queue): number {
+  return queue.delayedCount + (queue.heldByKey()?.messages ?? 0)
 }
 
 /** Of a queue that nodes share, this one knows what consumers of the others take, not what they acknowledge. */
@@ -275,7 +280,7 @@ function doneIn({ outcomes, shared }: Queue): number {
 function unattendedSince(queue: Queue, counts: QueueStatistics, nowMs: number): number | undefined {
   const isWaiting =
     !queue.isPaused &&
-    counts.current_queue_size > queue.delayedCount &&
+    counts.current_queue_size > notReadyIn(queue) &&
     queue.subscriptionCount + counts.waiting_receivers === 0
   if (!isWaiting) return undefined
   if (counts.current_in_flight_count === 0) return nowMs

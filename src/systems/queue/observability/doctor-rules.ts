@@ -294,7 +294,9 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
   return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead, ${refused} were rejected; ${consumers} consumers${idle}`
 }
 
-function moreConsumers({ name }: QueueFacts): string {
+function moreConsumers({ held = 0, name, waiting }: QueueFacts): string {
+  if (held * 2 > waiting)
+    return `Limits for each key hold ${held} of the messages, so more consumers would not help: the info of '${name}' lists the keys. Slow down their senders.`
   return `Start more consumers of '${name}', find out why they are slow, or raise max_size of the queue.`
 }
 

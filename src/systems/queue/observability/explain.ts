@@ -135,7 +135,7 @@ function localOutcome(own: Queue, faults: readonly QueueFault[], nodeId: string)
   const info = commands.queueInfo(own.name, nodeId)
   return {
     verdict: 'local',
-    reason: `it is ${place}${own.isPaused ? ', paused' : ''}: ${waiting} messages wait, ${inFlight} are in flight, ${dead} are dead${deathsText(own)}${trouble}`,
+    reason: `it is ${place}${own.isPaused ? ', paused' : ''}: ${waiting} messages wait${heldText(own)}, ${inFlight} are in flight, ${dead} are dead${deathsText(own)}${trouble}`,
     next: dead > 0 ? [info, commands.queueDeadLetters(own.name, nodeId)] : [info],
   }
 }
@@ -222,6 +222,20 @@ function servedBy(id: string, services: readonly QueueService[]): ExplainedReaso
   )
   const text = `delivered ${all} within the hour: ${[...named, ...others].join(', ')}`
   return [{ code: 'served', text }]
+}
+
+const KEYS_NAMED = 3
+
+/** The keys of which a limit holds the most messages. */
+function heldText(queue: Queue): string {
+  const { keys = [], messages = 0 } = queue.heldByKey() ?? {}
+  if (messages === 0) return ''
+  const named = keys.slice(0, KEYS_NAMED).map(({ key, limit, messages: count }) => {
+    const whose = key === '' ? 'without a key' : `of '${key}'`
+    return `${count} ${whose} by ${limit} ${queue.config[limit]}`
+  })
+  const which = named.length === 0 ? 'the queue paces as many keys as it can' : named.join('; ')
+  return ` (limits for each key hold ${messages}: ${which})`
 }
 
 const ERRORS_NAMED = 3

@@ -77,6 +77,8 @@ export const queueFactsCheck = record({
   refused: number,
   /** Of the waiting ones: their time has not come. */
   delayed: optional(number),
+  /** Of the others: a limit of their key holds them. */
+  held: optional(number),
   /** Deliveries since the queue was made. Absent also where an earlier run of its node, or another one, may have delivered messages. */
   delivered: optional(number),
   /** It delivers nothing until it is resumed. */

@@ -38,6 +38,7 @@ export function factsOfQueue(
     idle_seconds: queue.idleSeconds,
     refused: counts.messages_refused,
     delayed: queue.delayedCount,
+    held: queue.heldByKey()?.messages,
     delivered: queue.hasPast ? undefined : counts.messages_received,
     paused: queue.isPaused,
     ...watch?.of(queue),

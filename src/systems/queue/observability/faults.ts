@@ -77,7 +77,7 @@ export function isUnattended(queue: QueueFacts): boolean {
     consumers === 0 &&
     // Those who have some may be gone.
     (inFlight === 0 || queue.unattended_seconds !== undefined) &&
-    waiting > delayed &&
+    waiting > delayed + (queue.held ?? 0) &&
     idle >= UNATTENDED_SECONDS
   )
 }

@@ -87,6 +87,10 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
         ],
         queue_messages_duplicate: ['Messages rejected as duplicates.', 'messages_duplicate'],
         queue_messages_redriven: ['Dead letters put back into the queue.', 'messages_redriven'],
+        queue_messages_replaced: [
+          'Messages removed for a newer one with their replace_key.',
+          'messages_replaced',
+        ],
         queue_dead_letters_dropped: [
           'Dead letters dropped for newer ones.',
           'dead_letters_dropped',

@@ -19,6 +19,7 @@ export function newCounts() {
     messages_refused: 0,
     messages_duplicate: 0,
     messages_redriven: 0,
+    messages_replaced: 0,
     in_flight_pauses: 0,
     dead_letters_dropped: 0,
   }

@@ -113,7 +113,19 @@ export class LocalOperations implements MessageOperations {
       messages.delete(id)
       reserved.set(id, stored)
     }
-    return batch.map(({ message }) => message)
+    try {
+      const whole = await this.#contents.whole(batch)
+      // Damaged ones stay in the store.
+      for (const stored of batch) if (!whole.has(stored)) reserved.delete(stored.message.message_id)
+      return [...whole.values()]
+    } catch (error) {
+      await this.settle(
+        chosen,
+        [],
+        batch.map(({ message }) => message.message_id),
+      )
+      throw error
+    }
   }
 
   async settle(
@@ -198,7 +210,8 @@ export class LocalOperations implements MessageOperations {
   }
 
   /** It waits again, as before. The heap it was in knows the other object as gone. */
-  #putBack({ attempt, expiresMs, isSuspect, message, order, rank, readyMs }: StoredMessage): void {
+  #putBack(reserved: StoredMessage): void {
+    const { attempt, expiresMs, isPagedOut, isSuspect, message, order, rank, readyMs } = reserved
     const { env, isClosed, messages } = this.#state
     // What is stored comes back with its queue.
     if (isClosed) return
@@ -207,6 +220,7 @@ export class LocalOperations implements MessageOperations {
     const stored = new StoredMessage(unique, rank, order, readyMs, expiresMs)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
+    stored.isPagedOut = isPagedOut
     messages.set(unique.message_id, stored)
     this.#pending.add(stored)
   }

@@ -17,6 +17,7 @@ import {
   type QueueSendOptions,
 } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
+import { announcesKey } from '../keys/key-options.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import { digestOf } from '../local/publication-key.ts'
 import type { ChosenMessages } from './message-operations.ts'
@@ -165,6 +166,16 @@ async function sendAll(move: Move, messages: readonly Outgoing[]): Promise<Sent>
   }
 }
 
+/** A queue that does not serve keys in turn would refuse the message for its key. */
+function fairKeyIn(
+  { queues, to }: Move,
+  { options: { fair_key: key } }: QueueMessage,
+): string | null {
+  if (key === undefined) return null
+  const entries = queues.discover(to).filter(({ queue_name }) => queue_name === to)
+  return entries.every((entry) => announcesKey(entry, 'fair_key')) ? key : null
+}
+
 /** @returns why the other queue did not take it */
 async function send(
   move: Move,
@@ -176,6 +187,9 @@ async function send(
     ...message.options,
     headers: { ...message.options.headers, ...headers },
     delay_seconds: 0,
+    // It may be older than the message that waits there.
+    replace_key: null,
+    fair_key: fairKeyIn(move, message),
   }
   try {
     const { error_message: problem } = await queues.sendAnywhere(to, payload, {

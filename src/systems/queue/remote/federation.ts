@@ -35,6 +35,7 @@ import {
 } from '../core/config.ts'
 import type { Queue } from '../core/queue.ts'
 import { sendResult } from '../core/send-result.ts'
+import { remoteKeyProblem } from '../keys/key-options.ts'
 import type { SentMessage } from '../operations/message-operations.ts'
 import { acknowledgesIn, GlobalSubscriptions } from './global-subscriptions.ts'
 import { queueOf } from './listing.ts'
@@ -155,7 +156,8 @@ export class QueueFederation {
       return queues.submit(name, topic, payload, guarantee, options, messageId)
     }
     const entry = this.directory.find(name, init.targetCluster)
-    const problem = this.#problemOf(name, init.targetCluster, entry)
+    const problem =
+      this.#problemOf(name, init.targetCluster, entry) ?? remoteKeyProblem(name, options, entry)
     if (problem !== undefined) return sendResult(env.clock, id, problem)
     this.#lastActivity = env.clock.wall()
     return this.#sends.send(this.#requestFor(name, payload, id, guarantee, init, entry))

@@ -66,7 +66,8 @@ export class Backlog {
   }
 
   /** A message was stored. Unless it is kept in memory, it belongs to the backlog. */
-  noteAdded({ id, isKept }: Added, rank: number, dueMs: number | null): void {
+  noteAdded({ id, isKept, previous }: Added, rank: number, dueMs: number | null): void {
+    if (previous?.isRemoved === true) this.size--
     if (isKept) return
     this.size++
     if (dueMs === null) {
@@ -98,6 +99,15 @@ export class Backlog {
     await this.fetching
   }
 
+  /** Reads from the store, unless a read is under way. A round of deliveries follows, which asks again for what is still missing. */
+  fetchWith(read: () => Promise<void>): void {
+    if (this.#state.isClosed) return
+    this.fetching ??= this.#attempt(read).finally(() => {
+      this.fetching = undefined
+      this.#state.rounds.schedule()
+    })
+  }
+
   /** For callers that wait for messages. @throws StorageError when the latest fetch met damage, which does not pass by itself */
   checkReadable(): void {
     if (this.#damage !== undefined) throw this.#damage
@@ -127,24 +137,24 @@ export class Backlog {
   }
 
   #fetch(dueBeforeMs: number): void {
-    if (this.#state.isClosed) return
-    this.fetching ??= this.#take(dueBeforeMs).finally(() => {
-      this.fetching = undefined
-      this.#state.rounds.schedule()
-    })
+    if (this.fetching === undefined) this.fetchWith(() => this.#take(dueBeforeMs))
   }
 
   async #take(dueBeforeMs: number): Promise<void> {
+    const taken = await this.#store.take(this.#state.name, FETCHED_AT_ONCE, dueBeforeMs)
+    this.size -= taken.messages.length
+    this.#next = taken.next
+    this.#dueMs = taken.dueMs
+    if (this.#state.isClosed) return
+    for (const message of taken.messages) this.#onFetched(message)
+    this.#setAlarm()
+  }
+
+  async #attempt(read: () => Promise<void>): Promise<void> {
     const { env, log, name } = this.#state
     try {
-      const taken = await this.#store.take(name, FETCHED_AT_ONCE, dueBeforeMs)
+      await read()
       this.#damage = undefined
-      this.size -= taken.messages.length
-      this.#next = taken.next
-      this.#dueMs = taken.dueMs
-      if (this.#state.isClosed) return
-      for (const message of taken.messages) this.#onFetched(message)
-      this.#setAlarm()
     } catch (error) {
       this.#damage =
         error instanceof StorageError && error.code === 'storage_damaged' ? error : undefined

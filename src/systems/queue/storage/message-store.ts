@@ -18,6 +18,7 @@ import type { PendingMessages } from '../core/pending-messages.ts'
 import { Backlog } from './backlog.ts'
 import type { QueuePlace } from './journal.ts'
 import { messageIn, storedText } from './message-format.ts'
+import { PagedPayloads } from './paged-payloads.ts'
 
 /** By what a message is recognised when it is sent again. */
 export interface DuplicateKeys {
@@ -25,6 +26,8 @@ export interface DuplicateKeys {
   readonly fingerprint?: { readonly text: string; readonly forMs: number } | undefined
   /** Under which its sender may repeat it. */
   readonly repeatKey?: string | undefined
+  /** It takes the place of the message with this key. */
+  readonly replaceKey?: string | undefined
 }
 
 const NO_KEYS: DuplicateKeys = {}
@@ -49,6 +52,8 @@ export class MessageStore {
   readonly #lifecycle: MessageLifecycle
   readonly #startedMs: number
   readonly backlog: Backlog
+  /** Undefined: the queue is not fair, and its messages in memory are whole. */
+  readonly payloads: PagedPayloads | undefined
   /** So many of the next messages may have been delivered before the node started: no more than it had in memory. */
   #suspectsLeft: number
 
@@ -64,8 +69,10 @@ export class MessageStore {
     this.#pending = pending
     this.#lifecycle = lifecycle
     this.#startedMs = place.nowMs()
-    this.#suspectsLeft = Math.min(place.messages, IN_MEMORY_MAX)
+    this.#suspectsLeft = state.fairShare ? place.messages : Math.min(place.messages, IN_MEMORY_MAX)
     this.backlog = new Backlog(state, place, (message) => this.#enqueue(message))
+    this.payloads =
+      state.fairShare && new PagedPayloads(state, place.storage.queues, pending, this.backlog)
   }
 
   get isPaused(): boolean {
@@ -102,6 +109,13 @@ export class MessageStore {
   addNow(message: QueueMessage, keys: DuplicateKeys): Added {
     const row = this.#rowOf(message, keys)
     return this.#noted(this.#storage.now.queues.add(this.#state.name, row), row)
+  }
+
+  /** A stored message has come into memory. If there is no room for it, which only a fair queue allows, its payload is dropped. */
+  limitMemory({ message_id: id, payload }: QueueMessage): void {
+    if (this.payloads === undefined || this.#hasRoom(payload.text.length)) return
+    const stored = this.#state.messages.get(id)
+    if (stored !== undefined) this.payloads.pageOut(stored)
   }
 
   /** Stores a dead letter of another queue. @returns its number. @throws StorageError (by way of the promise) */
@@ -201,6 +215,7 @@ export class MessageStore {
     if (message === undefined) return
     const ageSeconds = (this.#nowMs() - sentMs) / 1000
     this.#lifecycle.restore(message, { id, rank, attempt, isSuspect, ageSeconds })
+    this.limitMemory(message)
   }
 
   /** @param isOld the file may have changed since it was written. A consumer waits in vain for an answer with a payload that is no JSON. */
@@ -220,25 +235,31 @@ export class MessageStore {
     message: QueueMessage,
     delaySeconds: number,
     characters: number,
-    { fingerprint, repeatKey }: DuplicateKeys,
+    { fingerprint, repeatKey, replaceKey }: DuplicateKeys,
     isDelivered: boolean,
   ): Omit<NewMessage, 'body'> {
     const sentMs = this.#nowMs()
-    const inMemoryMax = characters > LONG_CHARACTERS ? LONG_IN_MEMORY_MAX : IN_MEMORY_MAX
     const place = {
       rank: this.#state.rankOf(message),
       sentMs,
       dueMs: delaySeconds > 0 ? Math.ceil(sentMs + delaySeconds * 1000) : null,
-      keep: isDelivered || this.#pending.size < inMemoryMax,
+      keep: isDelivered || this.payloads !== undefined || this.#hasRoom(characters),
     }
-    if (fingerprint === undefined && repeatKey === undefined) return place
+    if (fingerprint === undefined && repeatKey === undefined && replaceKey === undefined)
+      return place
     const known = (text: string, forMs: number) => ({ text, endsMs: Math.ceil(sentMs + forMs) })
     return {
       ...place,
       fingerprint: fingerprint && known(fingerprint.text, fingerprint.forMs),
       repeatKey:
         repeatKey === undefined ? undefined : known(KEY_PREFIX + repeatKey, REPEAT_WINDOW_MS),
+      replaceable:
+        replaceKey === undefined ? undefined : { key: replaceKey, name: message.message_id },
     }
+  }
+
+  #hasRoom(characters: number): boolean {
+    return this.#pending.size < (characters > LONG_CHARACTERS ? LONG_IN_MEMORY_MAX : IN_MEMORY_MAX)
   }
 
   #noted(added: Added, { dueMs, rank }: Omit<NewMessage, 'body'>): Added {

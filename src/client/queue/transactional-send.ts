@@ -1,0 +1,74 @@
+/**
+ * Sends a message within a PostgreSQL transaction of the program. A node checks the message, as it would for any send, and returns its row without storing
+ * it; the program's own connection then inserts that. The statements are fixed here: a node provides values only.
+ */
+import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
+
+/** A connection to PostgreSQL on which the program has begun a transaction: a client of `pg`, or anything like it. A pool is none. */
+export interface SqlTransaction {
+  /** Resolves with `{ rows }`, or with the rows themselves. */
+  query(text: string, values: string[]): PromiseLike<unknown>
+}
+
+/** The answer of `queue_prepare_send`. */
+interface Prepared {
+  /** Null: the queue is not in PostgreSQL. */
+  readonly queue_id: string | null
+  readonly row: string | null
+  readonly error_message: string | null
+}
+
+interface Inserted {
+  readonly id: string
+  readonly outcome: 'added' | 'duplicate' | 'id_taken' | 'repeated'
+}
+
+/** Calling a function that is missing or forbidden would end the transaction, so the catalog is asked first. */
+const FIND_FUNCTION = `SELECT (has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'))::text AS answer
+  FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = 'mpreg' AND p.proname = 'send_prepared'`
+const INSERT = 'SELECT mpreg.send_prepared($1::text::uuid, $2::text::json)::text AS answer'
+
+/**
+ * @param prepared the answer of `queue_prepare_send`
+ * @returns the id of the message
+ * @throws QueueNotInDatabaseError, OperationRefusedError: the transaction can go on. What the connection throws is passed on
+ */
+export async function sendInTransaction(
+  transaction: SqlTransaction,
+  queue: string,
+  prepared: unknown,
+): Promise<string> {
+  const { error_message: problem, queue_id: queueId, row } = prepared as Prepared
+  if (problem !== null) throw new OperationRefusedError(problem)
+  if (queueId === null || row === null)
+    throw new QueueNotInDatabaseError(queue, 'its node does not keep it in PostgreSQL')
+  const isAllowed = await answerTo(transaction, FIND_FUNCTION, [])
+  if (isAllowed === undefined)
+    throw new QueueNotInDatabaseError(queue, 'no node of this release uses that database')
+  if (isAllowed !== 'true')
+    throw new OperationRefusedError(
+      `the database user of the transaction may not send to queue ${queue}: grant it USAGE on schema mpreg, and EXECUTE on function mpreg.send_prepared`,
+    )
+  const answer = await answerTo(transaction, INSERT, [queueId, row])
+  if (answer === undefined)
+    throw new QueueNotInDatabaseError(queue, 'that database has other queues only')
+  const { id, outcome } = JSON.parse(answer) as Inserted
+  if (outcome === 'duplicate')
+    throw new OperationRefusedError('Duplicate message within deduplication window')
+  if (outcome === 'id_taken')
+    throw new OperationRefusedError(
+      `Queue ${queue} still has a message with the id ${id}: choose another messageId`,
+    )
+  return id
+}
+
+/** Undefined: no row, or null. */
+async function answerTo(
+  transaction: SqlTransaction,
+  text: string,
+  values: string[],
+): Promise<string | undefined> {
+  const result = await transaction.query(text, values)
+  const rows = Array.isArray(result) ? result : (result as { readonly rows: unknown[] }).rows
+  return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
+}

@@ -1,0 +1,57 @@
+/** What makes a queue of one node fair: its ready messages take turns by `fair_key`, within the limits for each key. */
+import type { Env } from '../../../base/index.ts'
+import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
+import type { RoundScheduler } from '../core/round-scheduler.ts'
+import type { StoredMessage } from '../core/stored-message.ts'
+import { KeyLimits } from './key-limits.ts'
+import { HELD_KEYS_LISTED } from './key-options.ts'
+import { fairKeyOf, RoundRobin } from './round-robin.ts'
+
+export class FairShare {
+  readonly #limits: KeyLimits
+  /** They stand for the two heaps of {@link PendingMessages}. */
+  readonly ready: RoundRobin
+  readonly unwanted: RoundRobin
+
+  constructor(env: Env, config: QueueConfig, rounds: RoundScheduler) {
+    this.#limits = new KeyLimits(env, config, (key) => {
+      this.ready.release(key)
+      this.unwanted.release(key)
+      rounds.schedule()
+    })
+    this.ready = new RoundRobin(this.#limits)
+    this.unwanted = new RoundRobin(this.#limits)
+  }
+
+  /** A message is in flight. */
+  begin(stored: StoredMessage): void {
+    const key = fairKeyOf(stored)
+    this.#limits.begin(key)
+    this.ready.endTurn(key)
+    this.unwanted.endTurn(key)
+  }
+
+  /** A message is no longer in flight. */
+  end(stored: StoredMessage): void {
+    this.#limits.end(fairKeyOf(stored))
+  }
+
+  /** Counted when asked. */
+  held(): HeldByKey {
+    const keys = this.#limits.keys().flatMap((key) => {
+      const limit = this.#limits.limitOf(key)
+      const messages = this.ready.sizeOf(key) + this.unwanted.sizeOf(key)
+      return limit === undefined || messages === 0 ? [] : [{ key, messages, limit }]
+    })
+    return {
+      messages: this.#limits.isFull
+        ? this.ready.size + this.unwanted.size
+        : keys.reduce((sum, { messages }) => sum + messages, 0),
+      keys: keys.sort((a, b) => b.messages - a.messages).slice(0, HELD_KEYS_LISTED),
+    }
+  }
+
+  close(): void {
+    this.#limits.close()
+  }
+}

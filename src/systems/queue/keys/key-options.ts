@@ -1,0 +1,47 @@
+/** Which queues take messages with a `replace_key` or a `fair_key`. A key is never accepted and then ignored. */
+import type { QueueConfig, QueueEntry, QueueSendOptions } from '../../../wire/index.ts'
+
+const KEY_OPTIONS = ['replace_key', 'fair_key'] as const
+type KeyOption = (typeof KEY_OPTIONS)[number]
+
+/** The key of all messages that a fair queue got without one. */
+export const NO_KEY = ''
+/** Of the keys that a limit holds, `queue_info` names so many. */
+export const HELD_KEYS_LISTED = 10
+
+/** Whether a queue serves its keys in turn. A limit for each key implies it. */
+export function isFair(config: QueueConfig): boolean {
+  return config.fair_share === true || hasKeyLimits(config)
+}
+
+export function hasKeyLimits(config: QueueConfig): boolean {
+  return (config.max_in_flight_per_key ?? config.max_deliveries_per_second_per_key ?? null) !== null
+}
+
+/** For the metadata of a queue in the catalog. Older nodes announce none, and would drop these options from a request. */
+export function announcedKeys(config: QueueConfig): string {
+  return isFair(config) ? KEY_OPTIONS.join() : 'replace_key'
+}
+
+export function announcesKey(entry: QueueEntry | undefined, option: KeyOption): boolean {
+  return String(entry?.metadata.keys).split(',').includes(option)
+}
+
+export function unfairProblem(queue: string): string {
+  return `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`
+}
+
+/** Why a message can not go to the queue of another node; undefined: it can. @param entry undefined: nothing is known of the queue */
+export function remoteKeyProblem(
+  queue: string,
+  options: QueueSendOptions,
+  entry: QueueEntry | undefined,
+): string | undefined {
+  const missing = KEY_OPTIONS.find(
+    (option) => (options[option] ?? null) !== null && !announcesKey(entry, option),
+  )
+  if (missing === undefined) return undefined
+  return entry?.metadata.keys === undefined
+    ? `Queue ${queue} does not announce that it knows ${missing}: upgrade its node, or send without that option`
+    : unfairProblem(queue)
+}

@@ -1,0 +1,115 @@
+/**
+ * Messages that are ready, in one lane for each `fair_key`. The lanes take turns, one delivery each; within a lane the order is that of any queue. A
+ * lane that a limit holds leaves the rotation, and costs nothing until it is released.
+ */
+import { LinkedList, type ListHandle, TransientMap } from '../../../base/index.ts'
+import { MessageHeap } from '../core/message-heap.ts'
+import type { StoredMessage } from '../core/stored-message.ts'
+import type { KeyLimits } from './key-limits.ts'
+import { NO_KEY } from './key-options.ts'
+
+interface Lane {
+  readonly key: string
+  readonly messages: MessageHeap<StoredMessage>
+  /** Its place in the rotation; undefined: a limit holds it. */
+  turn: ListHandle | undefined
+}
+
+export function fairKeyOf({ message }: StoredMessage): string {
+  return message.options.fair_key ?? NO_KEY
+}
+
+export class RoundRobin {
+  readonly #limits: KeyLimits
+  /** By key. A lane ends with its last message. */
+  readonly #lanes = new TransientMap<Lane>()
+  readonly #rotation = new LinkedList<Lane>()
+  /** Messages, those that a limit holds included. */
+  size = 0
+
+  constructor(limits: KeyLimits) {
+    this.#limits = limits
+  }
+
+  sizeOf(key: string): number {
+    return this.#lanes.get(key)?.messages.size ?? 0
+  }
+
+  add(stored: StoredMessage): void {
+    const key = fairKeyOf(stored)
+    let lane = this.#lanes.get(key)
+    if (lane === undefined) {
+      lane = { key, messages: new MessageHeap(), turn: undefined }
+      this.#lanes.set(key, lane)
+      lane.turn = this.#rotation.add(lane)
+    }
+    lane.messages.add(stored)
+    this.size++
+  }
+
+  /** The first message of the first lane that no limit holds. */
+  first(): StoredMessage | undefined {
+    if (this.#limits.isFull) return undefined
+    for (let lane = this.#rotation.first; lane !== undefined; lane = this.#rotation.first) {
+      if (lane.messages.size === 0) this.#close(lane)
+      else if (this.#limits.limitOf(lane.key) !== undefined) this.#leaveRotation(lane)
+      else return lane.messages.first()
+    }
+    return undefined
+  }
+
+  /** Removes what {@link first} has just returned. Its lane stays first until {@link endTurn}: the message may come back undelivered. */
+  takeFirst(): void {
+    if (this.#rotation.first?.messages.takeFirst() !== undefined) this.size--
+  }
+
+  /** A message of the key was delivered. */
+  endTurn(key: string): void {
+    const lane = this.#lanes.get(key)
+    if (lane === undefined) return
+    this.#leaveRotation(lane)
+    if (lane.messages.size === 0) this.#close(lane)
+    else lane.turn = this.#rotation.add(lane)
+  }
+
+  /** A limit may have stopped holding the key. */
+  release(key: string): void {
+    const lane = this.#lanes.get(key)
+    if (lane !== undefined) lane.turn ??= this.#rotation.add(lane)
+  }
+
+  /** One of these messages has ended: its `isGone` is true. */
+  noteGone(stored: StoredMessage): void {
+    const lane = this.#lanes.get(fairKeyOf(stored)) as Lane
+    lane.messages.noteGone()
+    this.size--
+    if (lane.messages.size === 0) this.#close(lane)
+  }
+
+  /** Empties all lanes. @returns their messages in no order */
+  takeAll(): StoredMessage[] {
+    const lanes = this.#lanes.values()
+    for (const lane of lanes) this.#close(lane)
+    this.size = 0
+    return lanes.flatMap(({ messages }) => messages.takeAll())
+  }
+
+  /** About so many of the next messages, in the order of delivery unless a limit intervenes. They stay. */
+  upcoming(count: number): StoredMessage[] {
+    const lanes = this.#rotation.values(count)
+    const depth = Math.ceil(count / Math.max(1, lanes.length))
+    const firsts = lanes.map(({ messages }) => messages.peek(depth))
+    const rounds = Array.from({ length: depth }, (_, at) => firsts.flatMap((of) => of[at] ?? []))
+    return rounds.flat()
+  }
+
+  #leaveRotation(lane: Lane): void {
+    if (lane.turn !== undefined) this.#rotation.remove(lane.turn)
+    lane.turn = undefined
+  }
+
+  #close(lane: Lane): void {
+    this.#leaveRotation(lane)
+    this.#lanes.delete(lane.key)
+  }
+}

@@ -1,0 +1,56 @@
+/** What a node knows of the keys of a fair queue in PostgreSQL. The database chooses whose turn it is. */
+import type { SharedKeyLimits, SharedQueueStore } from '../../../storage/index.ts'
+import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
+import { HELD_KEYS_LISTED, hasKeyLimits } from './key-options.ts'
+
+const NONE_HELD: HeldByKey = { messages: 0, keys: [] }
+
+export class SharedFairShare {
+  readonly #store: SharedQueueStore
+  readonly #queue: number
+  readonly limits: SharedKeyLimits
+  /** As of the latest look; undefined: the queue has no limits for each key. */
+  held: HeldByKey | undefined
+  /** One look after another: an older one must not undo what a newer one found. */
+  #looking: Promise<unknown> = Promise.resolve()
+  #looks = 0
+
+  constructor(store: SharedQueueStore, queue: number, config: QueueConfig) {
+    this.#store = store
+    this.#queue = queue
+    this.limits = {
+      inFlight: config.max_in_flight_per_key ?? null,
+      perSecond: config.max_deliveries_per_second_per_key ?? null,
+    }
+    this.held = hasKeyLimits(config) ? NONE_HELD : undefined
+  }
+
+  get isLooking(): boolean {
+    return this.#looks > 0
+  }
+
+  /** Never rejects: what fails is done the next time. @param ready messages that wait and are not delayed */
+  look(ready: number): Promise<unknown> {
+    this.#looks++
+    this.#looking = this.#looking
+      .then(() => this.#look(ready))
+      .catch(() => {})
+      .finally(() => this.#looks--)
+    return this.#looking
+  }
+
+  async #look(ready: number): Promise<void> {
+    if (ready > 0) await this.#store.adoptKeyless(this.#queue)
+    if (this.held === undefined) return
+    const found =
+      ready > 0 ? await this.#store.heldKeys(this.#queue, this.limits, HELD_KEYS_LISTED) : []
+    this.held = {
+      messages: found[0]?.total ?? 0,
+      keys: found.map(({ isInFlight, key, messages }) => ({
+        key,
+        messages,
+        limit: isInFlight ? 'max_in_flight_per_key' : 'max_deliveries_per_second_per_key',
+      })),
+    }
+  }
+}

@@ -1,0 +1,130 @@
+/** What `replaceKey` and `fairKey` promise, wherever the messages are kept, and at whichever node a program asks. */
+import { expect, it } from 'vitest'
+import type { SendOptions } from '../../src/client-node.ts'
+import type { Node } from '../../src/node/index.ts'
+import type { QueueInfo } from '../../src/wire/index.ts'
+
+export interface Received {
+  readonly attempt: number
+  readonly message_id: string
+  readonly payload: unknown
+}
+
+let queues = 0
+
+/** A new queue that both nodes have: messages are sent at the first one, and received at the second. */
+export async function queueAt([here, there]: readonly [Node, Node], config: object = {}) {
+  const name = `keys-${++queues}`
+  const ask = <T>(fun: string, more: object = {}, node = there) =>
+    node.callWith({ kwargs: { queue_name: name, ...more } }, fun) as Promise<T>
+  // The second node finds that it exists, without waiting for its next look.
+  for (const node of [here, there]) await node.queues?.durable.create(name, config)
+  const receive = (max_messages = 100, wait_seconds = 0, node = there) =>
+    ask<Received[]>('queue_receive', { max_messages, wait_seconds }, node)
+  return {
+    name,
+    ask,
+    receive,
+    send: (payload: unknown, options: SendOptions = {}, node = here) =>
+      node.send(name, payload, options),
+    payloads: async (max?: number) => (await receive(max)).map(({ payload }) => payload),
+  }
+}
+
+/** @param nodes two that have the queues, or the same one twice */
+export function keyFeatures(nodes: () => readonly [Node, Node]): void {
+  it('replaces the message that waits, and neither one in flight nor one that comes back', async () => {
+    const { ask, payloads, receive, send } = await queueAt(nodes())
+    await send('taken', { replaceKey: 'a' })
+    const [taken] = await receive()
+    await send('old', { replaceKey: 'a', delaySeconds: 600 })
+    await send('other', { replaceKey: 'b' })
+    await ask('queue_nack', { message_id: taken?.message_id })
+    await send('new', { replaceKey: 'a' })
+    expect(await payloads()).toEqual(['taken', 'other', 'new'])
+    expect(await ask('queue_info', {}, nodes()[0])).toMatchObject({
+      statistics: { messages_replaced: 1, current_queue_size: 0 },
+    })
+  })
+
+  it('keeps one of the messages that are sent with a key at the same time: the last of its sender', async () => {
+    const { ask, send } = await queueAt(nodes())
+    const options = { replaceKey: 'a', delaySeconds: 600 }
+    await Promise.all(Array.from({ length: 20 }, (_, n) => send(n, options, nodes()[n % 2])))
+    expect(await ask('queue_peek')).toMatchObject([{ payload: expect.toBeOneOf([18, 19]) }])
+  })
+
+  it('lets no dead letter that is put back replace a newer message', async () => {
+    const { ask, payloads, receive, send } = await queueAt(nodes())
+    await send('dead', { replaceKey: 'a' })
+    await ask('queue_nack', { message_id: (await receive())[0]?.message_id, requeue: false })
+    await send('newer', { replaceKey: 'a' })
+    await ask('queue_redrive')
+    await send('other', { replaceKey: 'b' })
+    expect(await payloads()).toEqual(['newer', 'dead', 'other'])
+  })
+
+  it('serves keys in turn, however many messages one of them has sent before', async () => {
+    const { ask, name, payloads, send } = await queueAt(nodes(), { fair_share: true })
+    const long = (n: number) => `${n}`.padEnd(300)
+    // Messages without a key share one.
+    await Promise.all(Array.from({ length: 1_100 }, (_, n) => nodes()[0].send(name, long(n))))
+    for (const n of [2_000, 2_001]) await send(long(n), { fairKey: 'b' })
+    await send(long(3_000), { fairKey: 'c' })
+    const taken: unknown[] = []
+    while (taken.length < 7) taken.push(...(await payloads(Math.min(2, 7 - taken.length))))
+    expect(taken.slice(0, 3).toSorted()).toEqual([0, 2_000, 3_000].map(long))
+    expect(taken.slice(3).toSorted()).toEqual([1, 2, 2_001, 3].map(long))
+    expect(await ask('queue_peek', { limit: 1_000 })).toContainEqual(
+      expect.objectContaining({ payload: long(1_003) }),
+    )
+  })
+
+  it('limits the messages in flight of each key, for all consumers together, and reports what that holds', async () => {
+    const { ask, name, receive, send } = await queueAt(nodes(), { max_in_flight_per_key: 2 })
+    for (const payload of ['a1', 'a2', 'a3', 'a4', 'b1'])
+      await send(payload, { fairKey: payload.slice(0, 1) })
+    const taken = (await Promise.all(nodes().map((node) => receive(9, 0, node)))).flat()
+    expect(taken.map(({ payload }) => payload).toSorted()).toEqual(['a1', 'a2', 'b1'])
+    expect((await ask<QueueInfo>('queue_info')).held_by_key).toEqual({
+      messages: 2,
+      keys: [{ key: 'a', messages: 2, limit: 'max_in_flight_per_key' }],
+    })
+    expect(nodes()[1].explain.queue(name).reason).toContain(
+      "limits for each key hold 2: 2 of 'a' by max_in_flight_per_key 2",
+    )
+    const next = receive(9, 20, nodes()[0])
+    await ask('queue_ack', {
+      message_id: taken.find(({ payload }) => payload === 'a1')?.message_id,
+    })
+    expect(await next).toMatchObject([{ payload: 'a3' }])
+  })
+
+  it('limits the rate of each key, and delivers the next message when its time has come', async () => {
+    const { receive, send } = await queueAt(nodes(), { max_deliveries_per_second_per_key: 10 })
+    for (const payload of ['a1', 'a2', 'b1']) await send(payload, { fairKey: payload.slice(0, 1) })
+    const startedMs = performance.now()
+    const taken: unknown[] = []
+    while (taken.length < 3) taken.push(...(await receive(9, 20)).map(({ payload }) => payload))
+    expect(taken).toEqual(['a1', 'b1', 'a2'])
+    // 100 ms, of which 20 are made up for.
+    expect(performance.now() - startedMs).toBeGreaterThan(75)
+  })
+
+  it('keeps priorities, the order of an order_key and the rate of the whole queue while keys take turns', async () => {
+    const config = { fair_share: true, queue_type: 'priority' }
+    const { payloads, send } = await queueAt(nodes(), config)
+    for (const payload of ['first', 'second']) await send(payload, { fairKey: 'a', orderKey: 'x' })
+    await send('urgent', { fairKey: 'a', priority: 1 })
+    await send('free', { fairKey: 'a' })
+    expect(await payloads()).toEqual(['urgent', 'first', 'free'])
+    const paced = await queueAt(nodes(), { fair_share: true, max_deliveries_per_second: 0.001 })
+    for (const fairKey of ['a', 'b']) await paced.send(fairKey, { fairKey })
+    expect([await paced.payloads(), await paced.payloads()]).toEqual([['a'], []])
+  })
+
+  it('refuses a fair_key where keys do not take turns', async () => {
+    const { send } = await queueAt(nodes())
+    await expect(send(1, { fairKey: 'a' })).rejects.toThrow('create it with fair_share')
+  })
+}

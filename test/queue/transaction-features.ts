@@ -1,0 +1,106 @@
+/** Sending within a PostgreSQL transaction of the program. */
+import { Pool, type PoolClient } from 'pg'
+import { expect, it, onTestFinished } from 'vitest'
+import { connect, InvalidOptionError, QueueNotInDatabaseError } from '../../src/client-node.ts'
+import { createNode, type Node } from '../../src/node/index.ts'
+import { queueAt } from './key-features.ts'
+
+/** @param nodes two that share their queues in the database at `url` */
+export function transactionFeatures(nodes: () => readonly [Node, Node], url: () => string): void {
+  async function begin(connectionString = url()): Promise<PoolClient> {
+    const pool = new Pool({ connectionString })
+    const connection = await pool.connect()
+    onTestFinished(async () => {
+      connection.release()
+      await pool.end()
+    })
+    await connection.query('BEGIN')
+    return connection
+  }
+
+  it('has the message of a transaction if and only if that commits, and wakes consumers then', async () => {
+    const { name, payloads, receive } = await queueAt(nodes())
+    await using client = await connect(nodes()[0].url)
+    const transaction = await begin()
+    await client.send(name, 'rolled back', { transaction })
+    await transaction.query('ROLLBACK; BEGIN')
+    const id = await client.send(name, { no: 42 }, { transaction, headers: { a: 'ü' } })
+    expect(await payloads()).toEqual([])
+    const listener = await begin()
+    await listener.query('LISTEN mpreg_wake; COMMIT')
+    const woken = new Promise<void>((resolve) =>
+      listener.on(
+        'notification',
+        ({ payload }) => payload?.startsWith('transaction ') && resolve(),
+      ),
+    )
+    const waiting = receive(9, 20)
+    await transaction.query('COMMIT')
+    await woken
+    expect(await waiting).toMatchObject([
+      { message_id: id, payload: { no: 42 }, options: { headers: { a: 'ü' } } },
+    ])
+  })
+
+  it('replaces a message only if the transaction commits, and delays no other sender of the key', async () => {
+    const { ask, send } = await queueAt(nodes())
+    const options = { replaceKey: 'a', delaySeconds: 600 }
+    const waiting = async () =>
+      (await ask<{ payload: unknown }[]>('queue_peek')).map((one) => one.payload)
+    await send('old', options)
+    const transaction = await begin()
+    await send('rolled back', { ...options, transaction })
+    await transaction.query('ROLLBACK; BEGIN')
+    expect(await waiting()).toEqual(['old'])
+    await send('committed', { ...options, transaction })
+    await transaction.query('COMMIT; BEGIN')
+    expect(await waiting()).toEqual(['committed'])
+    await send('slow', { ...options, transaction })
+    await send('latest', options)
+    await transaction.query('COMMIT')
+    await expect.poll(waiting).toEqual(['latest'])
+  })
+
+  it('knows repeated and duplicate messages within transactions too', async () => {
+    const { payloads, send } = await queueAt(nodes(), { enable_deduplication: true })
+    await send('once', { messageId: 'report' })
+    const transaction = await begin()
+    expect(await send('again', { messageId: 'report', transaction })).toBe('report')
+    await expect(send('once', { messageId: 'next', transaction })).rejects.toThrow('Duplicate')
+    await send('new', { messageId: 'next', transaction })
+    await transaction.query('COMMIT')
+    expect(await payloads()).toEqual(['once', 'new'])
+  })
+
+  it('needs two grants for the user of the transaction, and names them', async () => {
+    const { payloads, send } = await queueAt(nodes())
+    const transaction = await begin()
+    await transaction.query('CREATE ROLE shop; SET ROLE shop')
+    await expect(send(1, { transaction })).rejects.toThrow('grant it USAGE on schema mpreg')
+    await transaction.query(`RESET ROLE; GRANT USAGE ON SCHEMA mpreg TO shop;
+      GRANT EXECUTE ON FUNCTION mpreg.send_prepared TO shop; SET ROLE shop`)
+    await send(2, { transaction })
+    await transaction.query('COMMIT')
+    expect(await payloads()).toEqual([2])
+  })
+
+  it('refuses a queue that is not in the database of the transaction, which can go on', async () => {
+    const { name, send } = await queueAt(nodes())
+    const other = await begin(new URL('/template1', url()).href)
+    await expect(send(1, { transaction: other })).rejects.toThrow(QueueNotInDatabaseError)
+    await other.query('SELECT 1')
+
+    const transaction = await begin()
+    const alone = await createNode({ port: 0, enableDefaultQueue: true, logLevel: 'CRITICAL' })
+    onTestFinished(() => alone.stop())
+    await alone.start()
+    alone.queues.create(name)
+    await expect(alone.send(name, 1, { transaction })).rejects.toThrow(QueueNotInDatabaseError)
+
+    await transaction.query('DELETE FROM mpreg.queue WHERE name = $1', [name])
+    await expect(send(1, { transaction })).rejects.toThrow('that database has other queues only')
+    await transaction.query('ROLLBACK')
+    const pool = new Pool({ connectionString: url() })
+    await expect(send(1, { transaction: pool })).rejects.toThrow(InvalidOptionError)
+  })
+}
