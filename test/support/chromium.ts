@@ -4,6 +4,8 @@ import { type Browser, chromium } from 'playwright-core'
 
 const executablePath = [
   process.env.CHROMIUM,
+  // The same engine without windows, tabs and toolbars, which cost processor time also where nobody sees them.
+  '/usr/bin/chromium-headless-shell',
   '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',
