@@ -6,6 +6,8 @@ export default defineConfig({
     include: ['src/**/*.long.test.ts', 'test/**/*.long.test.ts'],
     environment: 'node',
     pool: 'forks',
+    // As in vitest.config.ts: Node.js runs the sources by itself.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     // A thousand simulated nodes know a million others. What they hold is measured after a collection.
     execArgv: ['--max-old-space-size=8192', '--expose-gc'],
     testTimeout: 600_000,

@@ -33,9 +33,13 @@ interface Outcome {
 
 const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
 
+/** Each checker of the compiler works out the shared types again, so it gets only the cores that the tests leave. */
+const checkers = Math.min(4, Math.max(1, availableParallelism() - 2))
+
 /** What the compiler knows of files that have not changed since stays in `cache`. */
 const types = (cache: string): string[] => [
   ...['node_modules/typescript/bin/tsc', '--noEmit', '--pretty', String(colour)],
+  ...['--checkers', String(checkers)],
   ...['--incremental', '--tsBuildInfoFile', `node_modules/.cache/${cache}.json`],
 ]
 
@@ -151,6 +155,8 @@ function runNode(
 ): Promise<Outcome> {
   const began = performance.now()
   const env = {
+    // The compiler is a Go program that keeps nearly all it allocates: frequent collections only cost time.
+    GOGC: '400',
     ...process.env,
     ...(colour ? { FORCE_COLOR: '1' } : { NO_COLOR: '1', FORCE_COLOR: undefined }),
     ...variables,

@@ -72,6 +72,9 @@ function skipTypeCheck(file: string): void {
   const config = JSON.parse(readFileSync(file, 'utf8')) as { compilerOptions: object }
   writeFileSync(
     file,
-    JSON.stringify({ ...config, compilerOptions: { ...config.compilerOptions, noCheck: true } }),
+    JSON.stringify({
+      ...config,
+      compilerOptions: { ...config.compilerOptions, noCheck: true, checkers: 1 },
+    }),
   )
 }

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
+import { startMpreg } from '../support/run-mpreg.ts'
 
 const TOKEN = 'evidence-token'
 const authorized = { headers: { authorization: `Bearer ${TOKEN}` } }
@@ -112,7 +113,11 @@ describe('a processor profile over HTTP', () => {
 
 describe('a heap snapshot over HTTP', () => {
   it('is a snapshot as DevTools reads it', async () => {
-    const { monitoringUrl } = await monitored()
+    // In a process of its own: the heap of this one holds what all earlier tests have loaded.
+    const ports = ['--port', '0', '--monitoring-port', '0']
+    const server = startMpreg(['server', 'start', ...ports, '--monitoring-token', TOKEN])
+    onTestFinished(() => void server.process.kill('SIGKILL'))
+    const [monitoringUrl] = await server.printed(/http:\/\/127\.0\.0\.1:\d+(?=\s)/)
     const response = await fetch(`${monitoringUrl}/debug/heap`, authorized)
     expect(response.status).toBe(200)
     // As one text it would take as long again.
