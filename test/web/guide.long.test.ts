@@ -12,7 +12,9 @@ import { connected, post } from './web-world.ts'
 
 const PATIENCE = { timeout: 120_000 }
 const guide = readFileSync(path.join(root, 'docs', 'web-server.md'), 'utf8')
-const samples = [...guide.matchAll(/^```(?:ts|typescript)\n(.*?)^```/gms)].map(([, text = '']) => text)
+const samples = [...guide.matchAll(/^```(?:ts|typescript)\n(.*?)^```/gms)].map(
+  ([, text = '']) => text,
+)
 let project: PackedProject
 
 beforeAll(() => {
@@ -34,17 +36,24 @@ async function startSample(imported: string, more = '') {
     experimentalDecorators: true,
     emitDecoratorMetadata: true,
   }
-  writeFileSync(path.join(project.folder, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['sample.ts'] }))
+  writeFileSync(
+    path.join(project.folder, 'tsconfig.json'),
+    JSON.stringify({ compilerOptions, files: ['sample.ts'] }),
+  )
   const options = { cwd: project.folder, env: { ...process.env, ADMIN_TOKEN: 'of-admins' } }
   const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-  const compiled = await promisify(execFile)(process.execPath, [tsc], options).catch((error) => error)
+  const compiled = await promisify(execFile)(process.execPath, [tsc], options).catch(
+    (error) => error,
+  )
   expect(compiled.stdout).toBe('')
 
   const child = spawn(process.execPath, ['sample.js'], { ...options, stdio: 'ignore' })
   onTestFinished(() => void child.kill('SIGKILL'))
   const ended = once(child, 'exit')
   const at = `localhost:${port}`
-  await expect.poll(() => fetch(`http://${at}/`).then(({ status }) => status), PATIENCE).toBeLessThan(500)
+  await expect
+    .poll(() => fetch(`http://${at}/`).then(({ status }) => status), PATIENCE)
+    .toBeLessThan(500)
   return {
     at,
     stop() {
@@ -80,8 +89,14 @@ describe('the programs of the guide', () => {
   it('serves the gateway and the dashboard', async () => {
     const { at, stop } = await startSample('node:http')
 
-    const price = await post(`http://${at}/api/price`, { item: 'fig' }, { Authorization: 'Bearer public' })
-    const nodes = await fetch(`http://${at}/admin/mgmt/v1/nodes`, { headers: { Authorization: 'Bearer of-admins' } })
+    const price = await post(
+      `http://${at}/api/price`,
+      { item: 'fig' },
+      { Authorization: 'Bearer public' },
+    )
+    const nodes = await fetch(`http://${at}/admin/mgmt/v1/nodes`, {
+      headers: { Authorization: 'Bearer of-admins' },
+    })
 
     expect([await price.json(), nodes.status]).toEqual([75, 200])
     expect(await (await fetch(`http://${at}/admin`)).text()).toContain('src="/admin/ui/assets/')
