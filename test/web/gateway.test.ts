@@ -1,6 +1,7 @@
 /** Chosen functions over HTTP: arguments, statuses, rights, and the OpenAPI document. */
 import { Compile } from 'typebox/compile'
 import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
 import type { GatewayOptions, Node, SettingsInput } from '../../src/node/index.ts'
 import type { Call } from '../../src/rpc/index.ts'
 import { RpcError } from '../../src/wire/index.ts'
@@ -90,7 +91,11 @@ interface Described {
 
 async function documentAt(api: string, headers = {}) {
   const response = await fetch(`${api}/openapi.json`, { headers })
-  return (await response.json()) as { openapi: string; paths: Record<string, { post: Described }> }
+  return (await response.json()) as {
+    openapi: string
+    components: object
+    paths: Record<string, { post: Described }>
+  }
 }
 
 describe('the gateway', () => {
@@ -160,6 +165,40 @@ describe('the gateway', () => {
     await waiting
     await expect.poll(() => signal.aborted).toBe(true)
     expect(await ask('echo', [1])).toEqual([200, 1])
+  })
+
+  it('checks and describes arguments by their schemas, recursive ones included', async () => {
+    const { api, ask, node } = await gateway({}, { functions: ['count'] })
+    const Tree = z.object({
+      name: z.string().min(2),
+      get children() {
+        return z.array(Tree)
+      },
+    })
+    node.register('count', (tree: { children: unknown[] }) => tree.children.length, {
+      params: { tree: Tree },
+    })
+    const withChild = (name: string) => ({
+      tree: { name: 'oak', children: [{ name, children: [] }] },
+    })
+
+    const { components, paths } = await documentAt(api)
+    const { schema } = paths['/api/count']?.post.requestBody.content['application/json'] ?? {}
+    const body = Compile({ ...schema, components })
+
+    expect([body.Check(withChild('elm')), body.Check(withChild('e'))]).toEqual([true, false])
+    expect(await ask('count', withChild('elm'))).toEqual([200, 1])
+    expect(await ask('count', withChild('e'))).toMatchObject(failure(422, 'schema_mismatch'))
+  })
+
+  it('answers 502 when the node of a running function is lost', async () => {
+    const { ask, node } = await gateway()
+    const other = await startNode({ peers: [node.url] })
+    other.register('wait', () => new Promise(() => void other.stop()))
+    registerShop(other)
+    await expect.poll(() => node.call('hidden').catch(() => 'not yet')).toBe('not listed')
+
+    expect(await ask('wait', [])).toEqual(failure(502, 'bad_gateway'))
   })
 
   it('answers 504 for a function that does not end', async () => {

@@ -1,5 +1,6 @@
 /** The answers of the gateway, and the HTTP status of each failure of a call. */
 import type { ServerResponse } from 'node:http'
+import { isTransientError } from '../../base/index.ts'
 import { encodeJson, RPC_CODES, type RpcError } from '../../wire/index.ts'
 
 /** Answered as `{ "error": { "code", "message", "details" } }`. */
@@ -59,12 +60,12 @@ export function failureOfCall(fun: string, error: RpcError): GatewayError {
 }
 
 /** The protocol has one code for all of these. Only the text tells them apart. */
-function failureOfExecution(fun: string, { code, details, message }: RpcError): GatewayError {
+function failureOfExecution(fun: string, error: RpcError): GatewayError {
+  const { code, message } = error
   const complaint = `RPC execution failed: TypeError: ${fun}()`
   if (message.startsWith(complaint))
     return new GatewayError(400, 'invalid_arguments', `${fun}()${message.slice(complaint.length)}`)
-  const { error: cause } = (details ?? {}) as { readonly error?: unknown }
-  if (typeof cause === 'string' && cause.startsWith('fabric_'))
+  if (isTransientError(error, false))
     return new GatewayError(502, 'bad_gateway', `the node of '${fun}' did not answer`)
   return new GatewayError(500, code, `'${fun}' failed`)
 }

@@ -10,7 +10,10 @@ export interface Operation {
 
 type Schema = Readonly<Record<string, unknown>>
 type Parameter = RpcSpec['parameters'][number]
+type SchemaOf = (parameter: Parameter) => Schema
 
+/** How a reference within a schema begins, as JSON text. */
+const REFERENCE = '"$ref":"#'
 const ERROR_SCHEMA = {
   type: 'object',
   required: ['error'],
@@ -43,22 +46,30 @@ export function openApiDocument(api: {
   readonly operations: readonly Operation[]
 }): object {
   const { needsToken, operations, title } = api
+  const schemas = new Schemas()
   return {
     openapi: '3.1.0',
     info: { title, version: '1' },
-    paths: Object.fromEntries(operations.map((one) => [one.path, { post: operationOf(one) }])),
-    components: { schemas: { Error: ERROR_SCHEMA }, securitySchemes: SECURITY_SCHEMES },
+    paths: Object.fromEntries(
+      operations.map((one) => [one.path, { post: operationOf(one, schemas) }]),
+    ),
+    components: { schemas: schemas.components, securitySchemes: SECURITY_SCHEMES },
     security: needsToken ? [{ token: [] }, { apiKey: [] }] : [],
   }
 }
 
-function operationOf({ fun, spec }: Operation): object {
+function operationOf({ fun, spec }: Operation, schemas: Schemas): object {
   const failures = Object.entries(FAILURES).map(([status, description]) => [
     status,
     { description, content: json({ $ref: '#/components/schemas/Error' }) },
   ])
   const parameters = spec?.parameters ?? []
-  const result = spec === undefined ? {} : schemaOf(spec.return_spec, `${fun}:result`)
+  const result = spec === undefined ? {} : schemas.of(spec.return_spec, `${fun}.result`)
+  const parameterSchema = (parameter: Parameter): Schema => ({
+    description: parameter.doc || undefined,
+    default: parameter.default.json_value,
+    ...schemas.of(parameter, `${fun}.${parameter.name}`),
+  })
   return {
     operationId: fun,
     summary: spec?.doc.summary ?? fun,
@@ -66,7 +77,7 @@ function operationOf({ fun, spec }: Operation): object {
     tags: spec?.namespace ? [spec.namespace] : undefined,
     requestBody: {
       required: parameters.some(({ required }) => required),
-      content: json(argumentsSchema(fun, parameters)),
+      content: json(argumentsSchema(parameters, parameterSchema)),
     },
     responses: {
       200: { description: spec?.return_spec.doc || 'The result', content: json(result) },
@@ -76,42 +87,46 @@ function operationOf({ fun, spec }: Operation): object {
 }
 
 /** An object of named arguments where each parameter has a name; else an array. */
-function argumentsSchema(fun: string, parameters: readonly Parameter[]): Schema {
+function argumentsSchema(parameters: readonly Parameter[], parameterSchema: SchemaOf): Schema {
   const isPositional = ({ kind }: Parameter) =>
     kind === 'positional_only' || kind === 'var_positional'
   if (parameters.length === 0) return { type: 'array', items: {} }
-  if (parameters.some(isPositional)) return positionalSchema(fun, parameters)
+  if (parameters.some(isPositional)) return positionalSchema(parameters, parameterSchema)
   const named = parameters.filter(({ kind }) => kind !== 'var_keyword')
   return {
     type: 'object',
-    properties: Object.fromEntries(named.map((one) => [one.name, parameterSchema(fun, one)])),
+    properties: Object.fromEntries(named.map((one) => [one.name, parameterSchema(one)])),
     required: named.filter(({ required }) => required).map(({ name }) => name),
     additionalProperties: named.length < parameters.length,
   }
 }
 
-function positionalSchema(fun: string, parameters: readonly Parameter[]): Schema {
+function positionalSchema(parameters: readonly Parameter[], parameterSchema: SchemaOf): Schema {
   const fixed = parameters.filter(({ kind }) => kind.startsWith('positional_'))
   return {
     type: 'array',
-    prefixItems: fixed.length > 0 ? fixed.map((one) => parameterSchema(fun, one)) : undefined,
+    prefixItems: fixed.length > 0 ? fixed.map(parameterSchema) : undefined,
     minItems: fixed.filter(({ required }) => required).length,
     items: parameters.some(({ kind }) => kind === 'var_positional') ? {} : false,
   }
 }
 
-function parameterSchema(fun: string, parameter: Parameter): Schema {
-  const { default: given, doc, name } = parameter
-  const schema = schemaOf(parameter, `${fun}:parameter:${name}`)
-  return { description: doc || undefined, default: given.json_value, ...schema }
-}
+/** Makes the schemas of parameters and results, and keeps those that the document has under `components`. */
+class Schemas {
+  readonly components: Record<string, Schema> = { Error: ERROR_SCHEMA }
 
-/** @param place unique in the document */
-function schemaOf({ json_schema, type_spec }: RpcSpec['return_spec'], place: string): Schema {
-  if (json_schema === undefined) return schemaOfType(type_spec)
-  // Its references begin at its own root. Without an `$id` they would begin at that of the document.
-  const hasReferences = JSON.stringify(json_schema).includes('"$ref"')
-  return hasReferences ? { $id: `urn:mpreg:${encodeURI(place)}`, ...json_schema } : json_schema
+  /** References begin at the root of their schema, and tools resolve them from that of the document. So a schema that has some is moved. */
+  of({ json_schema, type_spec }: RpcSpec['return_spec'], title: string): Schema {
+    if (json_schema === undefined) return schemaOfType(type_spec)
+    const text = JSON.stringify(json_schema)
+    if (!text.includes(REFERENCE)) return json_schema
+    let name = title.replace(/[^\w.-]/g, '_')
+    while (Object.hasOwn(this.components, name)) name += '_'
+    const place = `/components/schemas/${name}`
+    const { $id: _, ...moved } = JSON.parse(text.replaceAll(REFERENCE, REFERENCE + place)) as Schema
+    this.components[name] = moved
+    return { $ref: `#${place}` }
+  }
 }
 
 function json(schema: Schema): object {
