@@ -60,7 +60,7 @@ export async function connectCluster(options: ClusterClientOptions): Promise<unk
 
 function named<O extends Pick<ClientOptions, 'program'>>(options: O): O {
   return typeof options === 'object' && options !== null
-    ? { program: ownProgram(), ...options }
+    ? { ...options, program: options.program ?? ownProgram() }
     : options
 }
 

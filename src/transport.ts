@@ -7,7 +7,7 @@
  * console.log(adapter.endpoints())     // { ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
  */
 import './node-version.ts'
-import { consoleLog, createRealEnv, type Env, withOwnMethods } from './base/index.ts'
+import { consoleLog, createRealEnv, defined, type Env, withOwnMethods } from './base/index.ts'
 import {
   type Access,
   type AdapterDeps,
@@ -77,7 +77,7 @@ export function createMultiProtocolAdapter(
   options: AdapterOptions,
   deps: Partial<AdapterDeps> = {},
 ): MultiProtocolAdapter {
-  return newMultiProtocolAdapter({ ...shared(), ...deps }, options)
+  return newMultiProtocolAdapter({ ...shared(), ...defined(deps) }, options)
 }
 
 /** The same, and it also calls endpoints: with a circuit breaker and a health score for each, and answers matched to requests. */
@@ -85,7 +85,7 @@ export function createEnhancedAdapter(
   options: EnhancedAdapterOptions,
   deps: Partial<AdapterDeps> = {},
 ): EnhancedAdapter {
-  return newEnhancedAdapter({ ...shared(), ...deps }, options)
+  return newEnhancedAdapter({ ...shared(), ...defined(deps) }, options)
 }
 
 /** Measures requests of any kind: start one, complete it by its id, and read latencies and success rates. */

@@ -22,6 +22,7 @@ import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
 import type { QueueManagement } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
+import type { MessagesOptions, ReplyOptions } from './topics/message-stream.ts'
 import type { Message, MessageOf, SubscribeOptions, Subscription } from './topics/subscription.ts'
 import type { TracedCall } from './traced-call.ts'
 
@@ -53,31 +54,31 @@ export interface ClientOptions {
   /** Of a node: `ws://127.0.0.1:10000`. */
   readonly url: string
   /** Bearer token; in a browser it travels in the URL's query, since pages can not set headers. */
-  readonly authToken?: string
+  readonly authToken?: string | undefined
   /** API key (Node.js only). */
-  readonly apiKey?: string
+  readonly apiKey?: string | undefined
   /** Certificates (Node.js only). */
-  readonly tls?: DialOptions['tls']
+  readonly tls?: DialOptions['tls'] | undefined
   /** Longest wait for an answer. The node's own deadline is 30 s, and its answer should come first. Default 35 000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Longest time for an attempt to connect. Default 30 000. */
-  readonly connectTimeoutMs?: number
+  readonly connectTimeoutMs?: number | undefined
   /** Requests that may wait for answers at once. Default 10 000. */
-  readonly pendingMax?: number
+  readonly pendingMax?: number | undefined
   /** Reconnect when the connection is lost. Default true. */
-  readonly reconnect?: boolean
+  readonly reconnect?: boolean | undefined
   /** While disconnected, reject requests at once with `NotConnectedError` instead of letting them wait. Default false. */
-  readonly failFast?: boolean
+  readonly failFast?: boolean | undefined
   /** False: a function that failed on another node does not reject but resolves with `{ error, command, … }`. Default true. */
-  readonly raiseRemoteFailures?: boolean
+  readonly raiseRemoteFailures?: boolean | undefined
   /** Called at every change of the connection. */
-  readonly onState?: (state: ClientState, cause?: Error) => void
+  readonly onState?: ((state: ClientState, cause?: Error) => void) | undefined
   /** Clock, random numbers and log; tests pass virtual ones. By default warnings and errors go to the console. */
-  readonly env?: Env
+  readonly env?: Env | undefined
   /** What runs the client: nodes name it as the consumer of their queues. Default in Node.js: its file, process and machine. */
-  readonly program?: ProgramName
+  readonly program?: ProgramName | undefined
   /** Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was registered before. */
-  readonly tracer?: Tracer
+  readonly tracer?: Tracer | undefined
   /** Types the client, and checks its events and queue messages: see `defineContract`. */
   readonly contract?: Contract | undefined
 }
@@ -86,32 +87,31 @@ export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'
 
 export interface CallOptions extends CallTarget {
   /** Longest wait for the answer; default: that of the client. The function may still run to its end. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Stops waiting for the answer. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** What the function waits for before it runs. Arguments refer to what came by the names given here, as to results of other commands. */
-  readonly waitFor?: WaitFor
+  readonly waitFor?: WaitFor | undefined
   /** Others can wait for the result under this id, and read on topics how far the call is. One word. */
-  readonly id?: string
+  readonly id?: string | undefined
 }
 
 export interface StreamOptions extends CallOptions {
   /** Partial results that the function may be ahead of the loop. Default 100. */
-  readonly partsMax?: number
+  readonly partsMax?: number | undefined
   /** Called when the function reports how far it is. */
-  readonly onProgress?: (progress: {
-    readonly percent: number | null
-    readonly step: string | null
-  }) => void
+  readonly onProgress?:
+    | ((progress: { readonly percent: number | null; readonly step: string | null }) => void)
+    | undefined
 }
 
 export interface RequestOptions extends RequestInit {
   /** See {@link CallOptions.id}. */
-  readonly id?: string
+  readonly id?: string | undefined
   /** Longest wait for the answer; default: that of the client. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Stops waiting for the answer. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Everything a response holds. */
@@ -190,6 +190,10 @@ export interface Client<F = Functions> extends Presence {
     patterns: string | readonly string[],
     options?: SubscribeOptions & { readonly queueMax?: number },
   ): AsyncIterableIterator<Message>
+  messages<T = unknown>(
+    patterns: string | readonly string[],
+    options: MessagesOptions,
+  ): AsyncIterableIterator<MessageOf<T>>
   messages<T>(
     patterns: string | readonly string[],
     options?: SubscribeOptions & { readonly queueMax?: number },
@@ -200,6 +204,11 @@ export interface Client<F = Functions> extends Presence {
     payload: unknown,
     options?: { headers?: MessageHeaders; timeoutMs?: number },
   ): Promise<Message>
+  publishWithReply<T = unknown>(
+    topic: string,
+    payload: unknown,
+    options: ReplyOptions,
+  ): Promise<MessageOf<T>>
   publishWithReply<T>(
     topic: string,
     payload: unknown,

@@ -12,17 +12,17 @@ import { encodeRpcRequest } from '../wire/browser.ts'
 /** Selects one of several functions, and passes arguments by name. */
 export interface CallTarget {
   /** Arguments by name. */
-  readonly kwargs?: Readonly<Record<string, unknown>>
+  readonly kwargs?: Readonly<Record<string, unknown>> | undefined
   /** Resources the function must offer. */
-  readonly locs?: readonly string[]
+  readonly locs?: readonly string[] | undefined
   /** The id of the function, where names are not enough. */
-  readonly functionId?: string
+  readonly functionId?: string | undefined
   /** Such as `>=1.2,<2`. */
-  readonly versionConstraint?: string
+  readonly versionConstraint?: string | undefined
   /** The cluster to run in. */
-  readonly targetCluster?: string
+  readonly targetCluster?: string | undefined
   /** Topic of the call on its way to another node, for nodes whose routing policies go by topic. */
-  readonly routingTopic?: string
+  readonly routingTopic?: string | undefined
 }
 
 const LABEL = '@call'

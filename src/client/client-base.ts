@@ -24,7 +24,12 @@ import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
-import { replyTo, streamOf } from './topics/message-stream.ts'
+import {
+  type MessagesOptions,
+  type ReplyOptions,
+  replyTo,
+  streamOf,
+} from './topics/message-stream.ts'
 import { subscribeAsMember, watchPresence } from './topics/presence.ts'
 import type {
   Message,
@@ -122,7 +127,7 @@ export abstract class ClientBase extends QueueClient {
 
   messages(
     patterns: string | readonly string[],
-    options: SubscribeOptions & { readonly queueMax?: number } = {},
+    options: MessagesOptions = {},
   ): AsyncIterableIterator<Message> {
     return streamOf((...args) => this.subscribe(...args), patterns, options)
   }
@@ -130,7 +135,7 @@ export abstract class ClientBase extends QueueClient {
   async publishWithReply(
     topic: string,
     payload: unknown,
-    options: { headers?: MessageHeaders; timeoutMs?: number } = {},
+    options: ReplyOptions = {},
   ): Promise<Message> {
     checkOptions('publishWithReply', options)
     const means = { subscribe: this.subscribe.bind(this), publish: this.publish.bind(this) }

@@ -4,7 +4,7 @@
  * The nodes are those of production, {@link createNode}, with a host's Env and network. Nothing happens until time is advanced: by `advance`, by
  * `until`, and by operations that wait for an answer (`start`, `stop`, `call`).
  */
-import type { Env, Random } from '../base/index.ts'
+import { defined, type Env, type Random } from '../base/index.ts'
 import {
   type Contract,
   createNode,
@@ -60,23 +60,23 @@ export interface FabricOptions {
   /** Fixes every decision of the run. */
   readonly seed: number | string
   /** Settings of every node, or a function that returns those of each; they override those of the simulation (address, peers, log). */
-  readonly settings?: SettingsInput | ((index: number) => SettingsInput)
-  readonly network?: SimNetworkOptions
+  readonly settings?: SettingsInput | ((index: number) => SettingsInput) | undefined
+  readonly network?: SimNetworkOptions | undefined
   /** Receives the run's log line by line: the same for the same seed, byte for byte. */
-  readonly log?: (line: string) => void
+  readonly log?: ((line: string) => void) | undefined
   /** The nodes measure themselves and one another, and know what is wrong: see {@link Fabric.problems}. Default false. */
-  readonly monitored?: boolean
+  readonly monitored?: boolean | undefined
   /** Start the nodes at once. Default true. */
-  readonly start?: boolean
+  readonly start?: boolean | undefined
   /** Throw from the operations that advance time as soon as there is a fault. Default true. */
-  readonly throwOnFault?: boolean
+  readonly throwOnFault?: boolean | undefined
   /** Of all nodes and clients: see `defineContract`. */
   readonly contract?: Contract | undefined
 }
 
 export interface CrashOptions {
   /** As in a power failure: no connection is closed, and the host does not answer until it starts again. */
-  readonly silent?: boolean
+  readonly silent?: boolean | undefined
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: any function can be registered
@@ -227,7 +227,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     this.#world = new World(options.seed, options.log)
     this.network = new SimNetwork(this.#world, {
       codecSample: codecSample(options.nodes),
-      ...options.network,
+      ...defined(options.network),
     })
     for (let i = 0; i < options.nodes; i++) {
       const host = new SimHost(this.#world, `n${i}`)

@@ -28,14 +28,14 @@ import type { Incarnation, SimHost } from './sim-host.ts'
 import type { World } from './world.ts'
 
 export interface SimNetworkOptions {
-  readonly conditions?: Partial<Conditions>
+  readonly conditions?: Partial<Conditions> | undefined
   /**
    * Part of the messages handed over as objects that are printed and parsed all the same, 0 to 1. Default 1/8; in a fabric of more than 16 nodes
    * 2/nodes.
    */
-  readonly codecSample?: number
+  readonly codecSample?: number | undefined
   /** Print every message to know its exact size, which costs time. Default false: use the size of the last printed one of its kind. */
-  readonly exactBytes?: boolean
+  readonly exactBytes?: boolean | undefined
 }
 
 /** What one host sent and received. */

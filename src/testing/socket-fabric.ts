@@ -24,13 +24,13 @@ export interface SocketFabricOptions {
   /** Number of nodes, all of which reach one another, or how they are arranged. */
   readonly nodes: number | Topology
   /** Settings of every node, or of each; they win over those of the fabric. */
-  readonly settings?: SettingsInput | ((index: number) => SettingsInput)
+  readonly settings?: SettingsInput | ((index: number) => SettingsInput) | undefined
   /** Registers what a node offers, before each of its starts. */
-  readonly prepare?: (node: Node, index: number) => void
+  readonly prepare?: ((node: Node, index: number) => void) | undefined
   /** False: no node is started yet. */
-  readonly start?: boolean
+  readonly start?: boolean | undefined
   /** Where log lines go, which diagnostics are on, and systems of your own. */
-  readonly deps?: Pick<NodeDeps, 'environment' | 'logSink' | 'systems'>
+  readonly deps?: Pick<NodeDeps, 'environment' | 'logSink' | 'systems'> | undefined
   /** Of all nodes: see `defineContract`. */
   readonly contract?: Contract | undefined
 }

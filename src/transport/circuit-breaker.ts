@@ -7,17 +7,17 @@
  * closes it at once.
  */
 
-import type { Clock, LogScope } from '../base/index.ts'
+import { type Clock, defined, type LogScope } from '../base/index.ts'
 
 export type CircuitState = 'closed' | 'open' | 'half_open'
 
 export interface CircuitBreakerOptions {
   /** Consecutive failures after which it opens. */
-  readonly failureThreshold?: number
+  readonly failureThreshold?: number | undefined
   /** Time after the last failure before a trial is let through, ms. */
-  readonly recoveryTimeoutMs?: number
+  readonly recoveryTimeoutMs?: number | undefined
   /** Successful trials after which it closes. */
-  readonly successThreshold?: number
+  readonly successThreshold?: number | undefined
 }
 
 /** Logs each change: an open breaker explains why nothing is sent. */
@@ -37,7 +37,7 @@ type CircuitObserver = (change: {
   readonly failures: number
 }) => void
 
-const DEFAULTS: Required<CircuitBreakerOptions> = {
+const DEFAULTS = {
   failureThreshold: 5,
   recoveryTimeoutMs: 60_000,
   successThreshold: 3,
@@ -45,7 +45,7 @@ const DEFAULTS: Required<CircuitBreakerOptions> = {
 
 export class CircuitBreaker {
   readonly #clock: Pick<Clock, 'monotonic'>
-  readonly #options: Required<CircuitBreakerOptions>
+  readonly #options: typeof DEFAULTS
   readonly #onChange: CircuitObserver
   #state: CircuitState = 'closed'
   #failures = 0
@@ -59,7 +59,7 @@ export class CircuitBreaker {
     onChange: CircuitObserver = () => {},
   ) {
     this.#clock = clock
-    this.#options = { ...DEFAULTS, ...options }
+    this.#options = { ...DEFAULTS, ...defined(options) }
     this.#onChange = onChange
   }
 

@@ -7,7 +7,7 @@
 
 export interface TransportErrorOptions extends ErrorOptions {
   /** Stable, for programs. */
-  readonly code?: string
+  readonly code?: string | undefined
 }
 
 export class TransportError extends Error {
@@ -26,7 +26,7 @@ export class TransportError extends Error {
 /** Refused, unreachable, torn down, or not open in the first place. */
 export class TransportConnectionError extends TransportError {
   constructor(message: string, options: TransportErrorOptions = {}) {
-    super(message, { code: 'CONNECTION', ...options })
+    super(message, { ...options, code: options.code ?? 'CONNECTION' })
   }
 }
 

@@ -30,9 +30,9 @@ export function healthScore(facts: HealthFacts): number {
 
 export interface HealthOptions {
   /** How long a computed score is reused, ms. */
-  readonly scoreCacheMs?: number
+  readonly scoreCacheMs?: number | undefined
   /** Operations and latencies that are kept. */
-  readonly operationsMax?: number
+  readonly operationsMax?: number | undefined
 }
 
 const SCORE_CACHE_MS = 5_000

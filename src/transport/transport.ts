@@ -128,12 +128,12 @@ export interface Network {
 
 export interface TlsOptions {
   /** PEM files. `certFile` and `keyFile`: own certificate (server identity, or client certificate for mutual TLS). */
-  readonly certFile?: string
-  readonly keyFile?: string
+  readonly certFile?: string | undefined
+  readonly keyFile?: string | undefined
   /** Trusted authorities: for a dialer besides those of the system, for a listener alone. */
-  readonly caFile?: string
+  readonly caFile?: string | undefined
   /** Dialer: verify chain and host name (default true). Listener: require and verify a client certificate (default false). */
-  readonly verify?: boolean
+  readonly verify?: boolean | undefined
 }
 
 export interface Limits {
@@ -184,17 +184,17 @@ export interface AccessRequest {
 }
 
 export interface DialOptions {
-  readonly kind?: ConnectionKind
-  readonly connectTimeoutMs?: number
-  readonly signal?: AbortSignal
-  readonly tls?: TlsOptions
-  readonly limits?: Partial<Limits>
-  readonly authToken?: string
-  readonly apiKey?: string
+  readonly kind?: ConnectionKind | undefined
+  readonly connectTimeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  readonly tls?: TlsOptions | undefined
+  readonly limits?: Partial<Limits> | undefined
+  readonly authToken?: string | undefined
+  readonly apiKey?: string | undefined
   /** Of the node that dials. One that is refused for its credential is named by it where it is refused. */
-  readonly node?: NodeIdentity
+  readonly node?: NodeIdentity | undefined
   /** Of the client that dials: nodes name it to operators. */
   readonly program?: DialingProgram | undefined
-  readonly pingIntervalMs?: number
-  readonly pongTimeoutMs?: number
+  readonly pingIntervalMs?: number | undefined
+  readonly pongTimeoutMs?: number | undefined
 }

@@ -23,18 +23,18 @@ export interface SharedChange<T = unknown> extends Omit<SharedValue<T>, 'value'>
 
 interface SharedWrite {
   /** New values by key. */
-  readonly set?: Readonly<Record<string, unknown>>
-  readonly delete?: readonly string[]
+  readonly set?: Readonly<Record<string, unknown>> | undefined
+  readonly delete?: readonly string[] | undefined
   /** Revisions that keys must have, changed or not; 0: the key must not exist. */
-  readonly expected?: Readonly<Record<string, number>>
+  readonly expected?: Readonly<Record<string, number>> | undefined
 }
 
 export interface WatchOptions {
   /** Changes after this revision; default: from now on. */
-  readonly after?: number
+  readonly after?: number | undefined
   /** First the values that are there, as if each had just changed. Not with `after`. */
-  readonly current?: boolean
-  readonly signal?: AbortSignal
+  readonly current?: boolean | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface Leader {
@@ -95,7 +95,9 @@ export interface CoordinationService {
     revision: number | undefined,
     by: string | undefined,
   ): Promise<number | undefined>
-  writeAll(change: Required<SharedWrite>): Promise<number | undefined>
+  writeAll(
+    change: { readonly [Part in keyof SharedWrite]-?: NonNullable<SharedWrite[Part]> },
+  ): Promise<number | undefined>
   /** @param isPatient waits for a while until there are some */
   changes(
     prefix: string,

@@ -10,15 +10,15 @@ import { withTimeLimit } from '../time/time-limit.ts'
 
 export interface LeaseOptions {
   /** How many programs may hold the lock at once. Default 1. */
-  readonly holders?: number
+  readonly holders?: number | undefined
   /** The lock is free again when this program was silent for so long. Default 10. */
-  readonly leaseSeconds?: number
+  readonly leaseSeconds?: number | undefined
   /** Gives up waiting after this. Default: never. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Stops waiting. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** For people who ask who has the lock. */
-  readonly info?: string
+  readonly info?: string | undefined
 }
 
 export interface HeldLease {

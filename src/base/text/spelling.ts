@@ -1,4 +1,5 @@
 /** Programs spell names in camelCase; files and the wire spell them in snake_case. */
+import { defined } from '../defined.ts'
 
 /** `logLevel` -> `log_level`. */
 export function snakeCase(key: string): string {
@@ -8,9 +9,7 @@ export function snakeCase(key: string): string {
 /** Options of a program as the wire names them, without those that are `undefined`. Values stay as they are. */
 export function snakeCased(options: object): Record<string, unknown> {
   return Object.fromEntries(
-    Object.entries(options)
-      .filter(([, value]) => value !== undefined)
-      .map(([name, value]) => [snakeCase(name), value]),
+    Object.entries(defined(options)).map(([name, value]) => [snakeCase(name), value]),
   )
 }
 

@@ -16,24 +16,24 @@ export interface CacheOptions {
    *
    * `putIfAbsent`, `replace`, `extend` and structures such as counters are done by one node for each key, unless this is `weak`.
    */
-  readonly consistency?: 'eventual' | 'weak' | 'strong'
+  readonly consistency?: 'eventual' | 'weak' | 'strong' | undefined
   /** How old a copy from another node may be. Default 300. */
-  readonly maxStalenessSeconds?: number
+  readonly maxStalenessSeconds?: number | undefined
   /** Longest wait for the answer. */
-  readonly timeoutMs?: number
-  readonly signal?: AbortSignal
+  readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface CachePutOptions extends CacheOptions {
   /** Default: the entry does not expire. */
-  readonly ttlSeconds?: number
-  readonly tags?: readonly string[]
+  readonly ttlSeconds?: number | undefined
+  readonly tags?: readonly string[] | undefined
   /** Entries it was computed from: it goes when they are invalidated. */
-  readonly dependsOn?: readonly CacheKey[]
+  readonly dependsOn?: readonly CacheKey[] | undefined
   /** What it took to compute the value: what costs more stays longer. */
-  readonly costMs?: number
+  readonly costMs?: number | undefined
   /** Further nodes that get a copy. Default 2. */
-  readonly replicas?: number
+  readonly replicas?: number | undefined
 }
 
 /** Methods reject with `OperationRefusedError` when the cache refuses, with `CommandNotFoundError` when the node has none, and as `call` does. */

@@ -44,41 +44,41 @@ export interface ClusterClientOptions extends NodeOptions {
   /** URLs of the nodes to start with, and to return to when no other is left. Through web servers (`node.attach`) the client uses no others. */
   readonly seeds: string | readonly string[]
   /** How often the client asks for the nodes and their load. Default 5 000. */
-  readonly refreshIntervalMs?: number
+  readonly refreshIntervalMs?: number | undefined
   /** How long an endpoint is avoided after its connection failed. Default 2 000. */
-  readonly failureCooldownMs?: number
+  readonly failureCooldownMs?: number | undefined
   /** Points of score for each millisecond of mean latency. Default 0.01. */
-  readonly latencyWeight?: number
+  readonly latencyWeight?: number | undefined
   /** Points of score for an endpoint that always fails. Default 50. */
-  readonly errorWeight?: number
+  readonly errorWeight?: number | undefined
   /** How long an outcome at an endpoint counts. Default 30 000. */
-  readonly healthStaleMs?: number
+  readonly healthStaleMs?: number | undefined
   /** Nodes of this region go first, whatever their score. */
-  readonly preferredRegion?: string
+  readonly preferredRegion?: string | undefined
   /** These endpoints go first, whatever their region and score. */
-  readonly preferredUrls?: readonly string[]
+  readonly preferredUrls?: readonly string[] | undefined
   /** When no node of this cluster knows a function: ask for the summaries of clusters that offer it, and call it there. Default false. */
-  readonly summaryRedirect?: boolean | SummaryRedirect
+  readonly summaryRedirect?: boolean | SummaryRedirect | undefined
 }
 
 /** Which summaries count, and how many nodes of another cluster to use as entry points. */
 export interface SummaryRedirect {
   /** Default `global`. */
-  readonly scope?: 'region' | 'global'
+  readonly scope?: 'region' | 'global' | undefined
   /** URLs for each cluster. Default 2. */
-  readonly ingressLimit?: number
-  readonly ingressScope?: 'zone' | 'region' | 'global'
+  readonly ingressLimit?: number | undefined
+  readonly ingressScope?: 'zone' | 'region' | 'global' | undefined
 }
 
 /** May be carried out more than once. */
 export interface Repeatable {
   /** The request may run twice: repeat it on another node when its answer is lost with the connection. Default false. */
-  readonly idempotent?: boolean
+  readonly idempotent?: boolean | undefined
 }
 
 export interface ClusterCallOptions extends CallOptions, Repeatable {
   /** URLs to try before all others: with `targetCluster`, those that `summary_query` names as the ways into the cluster of a summary. */
-  readonly ingress?: readonly string[]
+  readonly ingress?: readonly string[] | undefined
 }
 export interface ClusterRequestOptions extends RequestOptions, Repeatable {}
 

@@ -13,6 +13,7 @@ import type { ConsumeOptions, Consumer } from '../queue/consumer.ts'
 import type { QueueManagement } from '../queue/management-api.ts'
 import type { SendOptions } from '../queue/queue-sender.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
+import type { MessagesOptions, ReplyOptions } from '../topics/message-stream.ts'
 import type { Message, MessageOf, SubscribeOptions, Subscription } from '../topics/subscription.ts'
 import type {
   ConsumedPayload,
@@ -72,13 +73,13 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
   /** See {@link Client.messages}. */
   messages<P extends string>(
     patterns: KnownPattern<A, P> | readonly KnownPattern<A, P>[],
-    options?: SubscribeOptions & { readonly queueMax?: number | undefined },
+    options?: MessagesOptions,
   ): AsyncIterableIterator<MessageFor<A, P, Message>>
   /** See {@link Client.publishWithReply}. */
   publishWithReply<T extends TopicName<A>, Reply = unknown>(
     topic: T,
     payload: PublishedPayload<A, T>,
-    options?: { headers?: MessageHeaders | undefined; timeoutMs?: number | undefined },
+    options?: ReplyOptions,
   ): Promise<MessageOf<Reply>>
 }
 

@@ -26,20 +26,20 @@ import { createWorkExtender, type Work, type WorkExtender } from './work-extende
 
 export interface ConsumeOptions {
   /** Messages handled at the same time. Default 1: one after another, in the order of the queue. */
-  readonly concurrency?: number
+  readonly concurrency?: number | undefined
   /** How long a message waits for its next delivery after its function threw; default: the setting of the queue. */
-  readonly retryDelaySeconds?: number
+  readonly retryDelaySeconds?: number | undefined
   /** Decides that for each failure, or gives the message up: `(attempt) => 2 ** attempt`. */
   readonly backoff?: Backoff | undefined
   /**
    * Longest time for the function to handle a message; default: as long as it takes. Then the delivery has failed, and the consumer goes on with
    * other messages.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Stops the consumer, like {@link Consumer.stop}. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Called when the function threw, with the message it got, and when the queue can not be reached. Default: both are logged. */
-  readonly onError?: (error: unknown, message?: QueuedMessage) => void
+  readonly onError?: ((error: unknown, message?: QueuedMessage) => void) | undefined
 }
 
 export interface Consumer extends AsyncDisposable {

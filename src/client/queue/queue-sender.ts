@@ -8,13 +8,13 @@ import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
 export interface SendOptions {
   /** Default: the name of the queue. */
-  readonly topic?: string
+  readonly topic?: string | undefined
   /** For queues of the type `priority`: higher goes first. */
-  readonly priority?: number
+  readonly priority?: number | undefined
   /** How long the message waits before it can be delivered. */
-  readonly delaySeconds?: number
+  readonly delaySeconds?: number | undefined
   /** Messages with the same key are delivered one after another. */
-  readonly orderKey?: string
+  readonly orderKey?: string | undefined
   /**
    * The message takes the place of the one with this key that waits for its first delivery, with its own `delaySeconds` (debounce). A message that is in
    * flight, or waits for a retry, stays.
@@ -27,9 +27,9 @@ export interface SendOptions {
    * be in that database, else `QueueNotInDatabaseError` is thrown.
    */
   readonly transaction?: SqlTransaction | undefined
-  readonly headers?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<Record<string, string>> | undefined
   /** Repeats under one id are dropped for five minutes. */
-  readonly messageId?: string
+  readonly messageId?: string | undefined
 }
 
 /** Calls a function of the node. */

@@ -10,6 +10,17 @@ import {
   type Subscription,
 } from './subscription.ts'
 
+export interface MessagesOptions extends SubscribeOptions {
+  /** Messages that may wait to be read; older ones are dropped. Default 1000. */
+  readonly queueMax?: number | undefined
+}
+
+export interface ReplyOptions {
+  readonly headers?: MessageHeaders | undefined
+  /** Longest wait for the reply. Default 30 000. */
+  readonly timeoutMs?: number | undefined
+}
+
 type Subscribe = (
   patterns: string | readonly string[],
   receive: (message: Message) => void,
@@ -23,7 +34,7 @@ const REPLY_TIMEOUT_MS = 30_000
 export function streamOf(
   subscribe: Subscribe,
   patterns: string | readonly string[],
-  options: SubscribeOptions & { readonly queueMax?: number },
+  options: MessagesOptions,
 ): AsyncIterableIterator<Message> {
   const inbox = createInbox(options.queueMax)
   const messages = iterate(subscribe, patterns, options, inbox)
@@ -62,7 +73,7 @@ export async function replyTo(
   { subscribe, publish }: { readonly subscribe: Subscribe; readonly publish: Publish },
   topic: string,
   payload: unknown,
-  options: { headers?: MessageHeaders; timeoutMs?: number },
+  options: ReplyOptions,
 ): Promise<Message> {
   const timeoutMs = options.timeoutMs ?? REPLY_TIMEOUT_MS
   const replyTopic = `reply.${random.ulid()}`

@@ -20,9 +20,9 @@ export interface MessageOf<T> extends Message {
 
 export interface SubscribeOptions {
   /** Also deliver messages of the last so many seconds. After a reconnect, the missed messages are requested too. */
-  readonly backlogSeconds?: number
+  readonly backlogSeconds?: number | undefined
   /** Called once when the subscription ends without `unsubscribe`: the client ended, or the node refused it after a reconnect. */
-  readonly onLost?: (cause: Error) => void
+  readonly onLost?: ((cause: Error) => void) | undefined
   /** Makes the subscription a member of its topics, which must have no wildcards. Watchers get this value: any JSON of up to 1,024 bytes. */
   readonly presence?: unknown
 }

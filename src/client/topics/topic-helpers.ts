@@ -19,7 +19,7 @@ export interface TopicMetricsCollector extends Subscription {
 
 export interface ForwardOptions extends SubscribeOptions {
   /** Prefix of the topic of each message, followed by a dot. Default `forwarded`. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
 }
 
 const LOG_TOPICS = 'logs.#'

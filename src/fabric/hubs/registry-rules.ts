@@ -55,14 +55,14 @@ export function isHubHealthy(hub: HubRegistration, now: number): boolean {
 }
 
 export interface HubQuery {
-  readonly tier?: HubTier
-  readonly region?: string
+  readonly tier?: HubTier | undefined
+  readonly region?: string | undefined
   /** Only hubs near this place. */
-  readonly coordinates?: Coordinates
+  readonly coordinates?: Coordinates | undefined
   /** Default 1000. */
-  readonly distanceKmMax?: number
+  readonly distanceKmMax?: number | undefined
   /** Default 10. */
-  readonly resultsMax?: number
+  readonly resultsMax?: number | undefined
 }
 
 /** Healthy hubs, the best first: by health, then load, then distance. */

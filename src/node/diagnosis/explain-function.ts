@@ -26,10 +26,10 @@ import { unfitCandidate } from './unfit-candidate.ts'
 
 /** What a command may ask of a function besides its name. */
 export interface FunctionQuestion {
-  readonly version_constraint?: string | null
-  readonly resources?: readonly string[]
-  readonly function_id?: string | null
-  readonly target_cluster?: string | null
+  readonly version_constraint?: string | null | undefined
+  readonly resources?: readonly string[] | undefined
+  readonly function_id?: string | null | undefined
+  readonly target_cluster?: string | null | undefined
 }
 
 export function explainFunction(

@@ -30,15 +30,15 @@ import type { NodeSnapshot } from './node-snapshot.ts'
 
 /** What a node needs of the world; everything has a real default. */
 export interface NodeDeps {
-  readonly env?: Env
-  readonly network?: Network
+  readonly env?: Env | undefined
+  readonly network?: Network | undefined
   /** With a `network`: what is measured of the process, and where it stores. Default: such a node measures nothing. @internal */
-  readonly machine?: Machine
-  readonly logSink?: LogSink
+  readonly machine?: Machine | undefined
+  readonly logSink?: LogSink | undefined
   /** Where the `MPREG_DEBUG_*` switches are read; default: the process's own. */
-  readonly environment?: Readonly<Record<string, string | undefined>>
+  readonly environment?: Readonly<Record<string, string | undefined>> | undefined
   /** Systems of your own, which the node runs beside its queues and discovery. */
-  readonly systems?: readonly SystemDefinition[]
+  readonly systems?: readonly SystemDefinition[] | undefined
   /** Types the node, and checks its arguments, events and queue messages: see `defineContract`. */
   readonly contract?: Contract | undefined
 }

@@ -11,14 +11,14 @@ import { InvalidOptionError } from '../../wire/index.ts'
 
 /** What a call asks of the function besides its name. */
 export interface CallOptions {
-  readonly kwargs?: Readonly<Record<string, unknown>>
+  readonly kwargs?: Readonly<Record<string, unknown>> | undefined
   /** Resources the function must offer. */
-  readonly locs?: readonly string[]
-  readonly functionId?: string
-  readonly versionConstraint?: string
-  readonly targetCluster?: string
+  readonly locs?: readonly string[] | undefined
+  readonly functionId?: string | undefined
+  readonly versionConstraint?: string | undefined
+  readonly targetCluster?: string | undefined
   /** False: a function that failed on another node does not reject but resolves with `{ error, command, … }`. Default true. */
-  readonly raiseRemoteFailures?: boolean
+  readonly raiseRemoteFailures?: boolean | undefined
 }
 
 export type OwnCall = (

@@ -25,54 +25,54 @@ import { type TypeInit, typeSpecOf } from './type-spec.ts'
 /** Which calls of a function get a result that is there already. */
 export interface ResultCaching {
   /** How long a result is fresh. Default: for ever. */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
   /** How long after that the old result is still returned, while a new one is computed. Default: 0. */
-  readonly staleSeconds?: number
+  readonly staleSeconds?: number | undefined
   /** How long a result of null is kept. Default: 10, at most `ttlSeconds`. */
-  readonly missSeconds?: number
+  readonly missSeconds?: number | undefined
   /** By which results are removed together: `node.cache.invalidate('tag=NAME')`. A function gets what the called one gets. */
-  readonly tags?: readonly string[] | ((...args: never[]) => readonly string[])
+  readonly tags?: readonly string[] | ((...args: never[]) => readonly string[]) | undefined
   /** Returns what the result depends on; it gets what the called function gets. Default: the arguments. */
-  readonly key?: (...args: never[]) => unknown
+  readonly key?: ((...args: never[]) => unknown) | undefined
 }
 
 export interface FunctionOptions {
   /** Global id of the function; default: its name. */
-  readonly functionId?: string
+  readonly functionId?: string | undefined
   /** `MAJOR[.MINOR[.PATCH]]`, default `1.0.0`. */
-  readonly version?: string
+  readonly version?: string | undefined
   /** Resources (data sets, GPUs) a call may require; the command's `locs` must all be among them. */
-  readonly resources?: Iterable<string>
+  readonly resources?: Iterable<string> | undefined
   /** Default: the name up to its last dot. */
-  readonly namespace?: string
-  readonly tags?: Iterable<string>
+  readonly namespace?: string | undefined
+  readonly tags?: Iterable<string> | undefined
   /** How far the function is announced: `local`, `zone` (default), `region`, `global`. */
-  readonly scope?: 'local' | 'zone' | 'region' | 'global'
-  readonly capabilities?: Iterable<string>
-  readonly doc?: DocInit
-  readonly examples?: readonly ExampleInit[]
+  readonly scope?: 'local' | 'zone' | 'region' | 'global' | undefined
+  readonly capabilities?: Iterable<string> | undefined
+  readonly doc?: DocInit | undefined
+  readonly examples?: readonly ExampleInit[] | undefined
   /**
    * Parameters in order, each a type word, a JSON Schema or a Standard Schema (zod, valibot, arktype); a call that does not fit them is refused. Without this, the names are read from the
    * function's source and JavaScript's rules hold: a missing argument is `undefined`, a surplus one is ignored.
    */
-  readonly params?: Readonly<Record<string, ParameterInit>>
+  readonly params?: Readonly<Record<string, ParameterInit>> | undefined
   /** Documents the result, which is not checked. */
   readonly returns?: TypeInit | undefined
   /** Pass the running call (signal, deadline, caller) as first argument. Not for worker functions. */
-  readonly withCall?: boolean
+  readonly withCall?: boolean | undefined
   /**
    * Arguments arrive as `RawJson` where only their text is faithful (`1.0`, integers beyond 64-bit floats); the function passes them on. Not for
    * worker functions.
    */
-  readonly raw?: boolean
+  readonly raw?: boolean | undefined
   /** The `this` of a method. A bound function would hide the names of its parameters. */
   readonly thisArg?: object | undefined
   /** Who may call: false answers 403. */
-  readonly authorize?: (call: Call) => boolean | Promise<boolean>
+  readonly authorize?: ((call: Call) => boolean | Promise<boolean>) | undefined
   /**
    * Keeps results in the cache of the node, for all callers and for all nodes that have the function. A function with `withCall` needs `key` there.
    */
-  readonly cache?: ResultCaching
+  readonly cache?: ResultCaching | undefined
 }
 
 /** JavaScript accepts a string as a list of characters; its author means a list of names. */

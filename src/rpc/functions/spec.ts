@@ -9,14 +9,14 @@ export type DocInit =
   | string
   | {
       readonly summary: string
-      readonly description?: string
-      readonly params?: Readonly<Record<string, string>>
-      readonly returns?: string
+      readonly description?: string | undefined
+      readonly params?: Readonly<Record<string, string>> | undefined
+      readonly returns?: string | undefined
     }
 
 export interface ExampleInit {
   readonly name: string
-  readonly description?: string
+  readonly description?: string | undefined
   readonly request?: unknown
   readonly response?: unknown
 }

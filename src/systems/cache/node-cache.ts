@@ -22,29 +22,29 @@ export interface CacheCallOptions {
    * `eventual` (default): this node first, then others. `weak`: this node only. `strong`: the node that decides about the key; it answers with the
    * latest value or none.
    */
-  readonly consistency?: ConsistencyLevel
+  readonly consistency?: ConsistencyLevel | undefined
   /** Longest wait for other nodes, ms. Default: 5000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Default: all. */
-  readonly levels?: readonly CacheLevel[]
+  readonly levels?: readonly CacheLevel[] | undefined
   /** Nodes that get a copy of what is written. Default: 2. */
-  readonly replicas?: number
+  readonly replicas?: number | undefined
   /** False: ask other nodes first. */
-  readonly prefersLocal?: boolean
+  readonly prefersLocal?: boolean | undefined
   /** How old a copy from another node may be. Default: 300. */
-  readonly maxStalenessSeconds?: number
+  readonly maxStalenessSeconds?: number | undefined
 }
 
 export interface CachePutOptions extends CacheCallOptions {
   /** Default: it does not expire. */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
   /** What it took to compute the value: what costs more stays longer. */
-  readonly costMs?: number
+  readonly costMs?: number | undefined
   /** Entries it was computed from: it is removed with them. */
-  readonly dependsOn?: readonly CacheKeyInit[]
-  readonly replication?: ReplicationPolicy
+  readonly dependsOn?: readonly CacheKeyInit[] | undefined
+  readonly replication?: ReplicationPolicy | undefined
   /** Where copies should be. */
-  readonly regions?: readonly string[]
+  readonly regions?: readonly string[] | undefined
 }
 
 export interface CacheEntryView {

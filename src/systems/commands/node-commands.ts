@@ -19,18 +19,18 @@ import {
 import type { FollowedRequest, Follower } from './followed-request.ts'
 
 export interface FollowedCallOptions {
-  readonly kwargs?: Readonly<Record<string, unknown>>
+  readonly kwargs?: Readonly<Record<string, unknown>> | undefined
   /** Resources the function must offer. */
-  readonly locs?: readonly string[]
-  readonly functionId?: string
-  readonly versionConstraint?: string
-  readonly targetCluster?: string
+  readonly locs?: readonly string[] | undefined
+  readonly functionId?: string | undefined
+  readonly versionConstraint?: string | undefined
+  readonly targetCluster?: string | undefined
   /** What the function waits for before it runs; arguments refer to it by the names given here. */
-  readonly waitFor?: WaitFor
+  readonly waitFor?: WaitFor | undefined
   /** Under which others can wait for the result. */
-  readonly id?: string
-  readonly timeoutMs?: number
-  readonly onProgress?: (progress: Progress) => void
+  readonly id?: string | undefined
+  readonly timeoutMs?: number | undefined
+  readonly onProgress?: ((progress: Progress) => void) | undefined
 }
 
 export interface NodeCommands {

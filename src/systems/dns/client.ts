@@ -17,9 +17,9 @@ import { InvalidOptionError, MpregError } from '../../wire/index.ts'
 export interface DnsClientOptions {
   readonly host: string
   readonly port: number
-  readonly useTcp?: boolean
+  readonly useTcp?: boolean | undefined
   /** Default: 2,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export interface DnsResult {

@@ -15,30 +15,30 @@ import { type Service, serviceOf } from './service.ts'
 export interface ServiceInit {
   /** What others ask for: `feed`, or `feed.market.eu` with the namespace `market.eu`. */
   readonly name: string
-  readonly namespace?: string
+  readonly namespace?: string | undefined
   readonly port: number
   /** Default: `tcp`. */
-  readonly protocol?: string
+  readonly protocol?: string | undefined
   /** Host names and addresses. Default: the one by which other nodes reach this one. */
-  readonly targets?: readonly string[]
+  readonly targets?: readonly string[] | undefined
   /** Default: the port accepts connections. False: nothing is checked, and `setHealthy` alone decides. */
-  readonly check?: ServiceCheck | false
-  readonly scope?: 'local' | 'zone' | 'region' | 'global'
-  readonly tags?: readonly string[]
-  readonly capabilities?: readonly string[]
-  readonly metadata?: Readonly<Record<string, string | number | boolean>>
-  readonly priority?: number
-  readonly weight?: number
-  readonly ttlSeconds?: number
+  readonly check?: ServiceCheck | false | undefined
+  readonly scope?: 'local' | 'zone' | 'region' | 'global' | undefined
+  readonly tags?: readonly string[] | undefined
+  readonly capabilities?: readonly string[] | undefined
+  readonly metadata?: Readonly<Record<string, string | number | boolean>> | undefined
+  readonly priority?: number | undefined
+  readonly weight?: number | undefined
+  readonly ttlSeconds?: number | undefined
 }
 
 export interface ServiceCheck {
   /** A path, or a whole URL, that answers with a status below 400 while the server is well. */
-  readonly http?: string
+  readonly http?: string | undefined
   /** Default: 5. */
-  readonly everySeconds?: number
+  readonly everySeconds?: number | undefined
   /** Default: 2. */
-  readonly timeoutSeconds?: number
+  readonly timeoutSeconds?: number | undefined
 }
 
 export interface OwnService {

@@ -35,11 +35,11 @@ export interface StateValue {
 
 export interface ConflictRule {
   /** Default: `last_write_wins`. */
-  readonly policy?: ConflictPolicy
+  readonly policy?: ConflictPolicy | undefined
   /** Default: `simple_value`. */
-  readonly type?: StateType
+  readonly type?: StateType | undefined
   /** Comes before the policy, which takes over when it throws. It must return the same for the same values, on every node. */
-  readonly resolve?: (values: readonly StateValue[]) => unknown
+  readonly resolve?: ((values: readonly StateValue[]) => unknown) | undefined
 }
 
 /** `concurrent`: the two are in conflict. @internal */

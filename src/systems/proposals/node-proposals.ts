@@ -36,11 +36,11 @@ export interface Proposal {
 
 export interface ProposeOptions {
   /** Share of the nodes that have to vote for it, rounded down; default 0.6, as on Python nodes. */
-  readonly threshold?: number
+  readonly threshold?: number | undefined
   /** More than half of the nodes have to vote for it, whatever the threshold. */
-  readonly majority?: boolean
+  readonly majority?: boolean | undefined
   /** How long nodes can vote, s; default 30. */
-  readonly timeoutSeconds?: number
+  readonly timeoutSeconds?: number | undefined
 }
 
 export type ProposalJudge = (

@@ -43,8 +43,8 @@ export function slackChannel(
 }
 
 export interface WebhookChannelOptions {
-  readonly minSeverity?: AlertSeverity
-  readonly headers?: Readonly<Record<string, string>>
+  readonly minSeverity?: AlertSeverity | undefined
+  readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
 export function webhookChannel(

@@ -30,23 +30,27 @@ export type ProtocolListenOptions = Omit<ListenOptions, 'protocol' | 'host' | 'p
 export interface AdapterOptions {
   /** Receives every accepted connection; it must attach to it at once. If it throws or rejects, the connection is closed. */
   handler(protocol: SocketProtocolId, connection: Connection): void | Promise<void>
-  readonly connectionType?: ConnectionKind
+  readonly connectionType?: ConnectionKind | undefined
   /** Listener options by protocol; a secure protocol needs its certificate here. */
-  readonly protocols?: Readonly<Partial<Record<SocketProtocolId, ProtocolListenOptions>>>
-  readonly host?: string
+  readonly protocols?:
+    | Readonly<Partial<Record<SocketProtocolId, ProtocolListenOptions>>>
+    | undefined
+  readonly host?: string | undefined
   /** 0: an allocated port for each protocol. Otherwise the port of `ws`; `wss`, `tcp` and `tcps` follow it in this order. */
-  readonly basePort?: number
-  readonly portCategory?: PortCategory
-  readonly portAssignmentCallback?: (assignment: PortAssignment) => void | Promise<void>
-  readonly portReleaseCallback?: (assignment: PortAssignment) => void | Promise<void>
-  readonly autoStartProtocols?: readonly SocketProtocolId[]
+  readonly basePort?: number | undefined
+  readonly portCategory?: PortCategory | undefined
+  readonly portAssignmentCallback?:
+    | ((assignment: PortAssignment) => void | Promise<void>)
+    | undefined
+  readonly portReleaseCallback?: ((assignment: PortAssignment) => void | Promise<void>) | undefined
+  readonly autoStartProtocols?: readonly SocketProtocolId[] | undefined
 }
 
 export interface AdapterDeps {
   readonly env: Env
   readonly network: Network
   readonly ports: PortAllocator
-  readonly registry?: EndpointRegistry
+  readonly registry?: EndpointRegistry | undefined
 }
 
 export interface ProtocolStats {

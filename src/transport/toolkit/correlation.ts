@@ -8,19 +8,19 @@ import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 
 export interface CorrelationOptions {
   /** A start without completion is dropped after this time, ms. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** How many completed requests are kept. Also the most open ones at once; beyond it, the oldest is dropped. */
-  readonly historyMax?: number
+  readonly historyMax?: number | undefined
 }
 
 /** The record of a finished request. */
 export interface Completion {
-  readonly responseData?: string | null
+  readonly responseData?: string | null | undefined
   readonly endpoint: string
   readonly connectionId: string
   readonly success: boolean
-  readonly errorMessage?: string | null
-  readonly metadata?: Readonly<Record<string, unknown>>
+  readonly errorMessage?: string | null | undefined
+  readonly metadata?: Readonly<Record<string, unknown>> | undefined
 }
 
 export interface CorrelationResult {

@@ -6,7 +6,7 @@
  * which request. Every number in the snapshot comes from operations that took place.
  */
 
-import type { Clock } from '../../base/index.ts'
+import { type Clock, defined } from '../../base/index.ts'
 import type { CircuitBreakerOptions, CircuitState } from '../circuit-breaker.ts'
 import { firstLine, TransportConnectionError } from '../errors.ts'
 import type { EndpointHealthSnapshot, HealthOptions } from '../health.ts'
@@ -31,14 +31,14 @@ import {
 import { type RemoteEndpoint, RemoteEndpoints } from './remote-endpoints.ts'
 
 export interface EnhancedAdapterOptions extends AdapterOptions {
-  readonly enableCircuitBreakers?: boolean
-  readonly enableCorrelationTracking?: boolean
-  readonly enableHealthMonitoring?: boolean
-  readonly circuitBreaker?: CircuitBreakerOptions
-  readonly correlation?: CorrelationOptions
-  readonly health?: HealthOptions
+  readonly enableCircuitBreakers?: boolean | undefined
+  readonly enableCorrelationTracking?: boolean | undefined
+  readonly enableHealthMonitoring?: boolean | undefined
+  readonly circuitBreaker?: CircuitBreakerOptions | undefined
+  readonly correlation?: CorrelationOptions | undefined
+  readonly health?: HealthOptions | undefined
   /** How to dial the remote endpoints. */
-  readonly dial?: DialOptions
+  readonly dial?: DialOptions | undefined
 }
 
 export interface TrackedResponse {
@@ -103,7 +103,7 @@ export function createEnhancedAdapter(
       ? undefined
       : createCorrelationTracker(env, options.correlation)
   const remotes = new RemoteEndpoints(env, network, {
-    dial: { kind: options.connectionType ?? 'client', ...options.dial },
+    dial: { kind: options.connectionType ?? 'client', ...defined(options.dial) },
     circuitBreaker: options.circuitBreaker,
     health: options.health,
     isMonitored: options.enableHealthMonitoring !== false,

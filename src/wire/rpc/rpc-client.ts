@@ -11,11 +11,11 @@ export interface CommandInit {
   /** The function to call. */
   readonly fun: string
   /** The name of another command stands for its result, and `name.field` for a field of it. */
-  readonly args?: readonly unknown[]
+  readonly args?: readonly unknown[] | undefined
   /** Arguments by name. */
-  readonly kwargs?: Readonly<Record<string, unknown>>
+  readonly kwargs?: Readonly<Record<string, unknown>> | undefined
   /** Resources the function must offer. */
-  readonly locs?: readonly string[]
+  readonly locs?: readonly string[] | undefined
   readonly functionId?: string | undefined
   readonly versionConstraint?: string | undefined
   readonly targetCluster?: string | undefined
@@ -26,12 +26,12 @@ export interface CommandInit {
 
 export interface RequestInit {
   /** Return the results of all levels, not only of the last one. */
-  readonly returnIntermediateResults?: boolean
+  readonly returnIntermediateResults?: boolean | undefined
   /** Publish the results of each level on this topic. */
-  readonly intermediateResultCallbackTopic?: string
+  readonly intermediateResultCallbackTopic?: string | undefined
   /** Return how many levels there were, and how long each took. */
-  readonly includeExecutionSummary?: boolean
-  readonly debugMode?: boolean
+  readonly includeExecutionSummary?: boolean | undefined
+  readonly debugMode?: boolean | undefined
 }
 
 /** Members that only this package's clients send. */

@@ -58,16 +58,16 @@ export interface CacheNotification {
   /** Where events are published. */
   readonly topic: string
   /** Default: all. */
-  readonly on?: readonly CacheEventType[]
+  readonly on?: readonly CacheEventType[] | undefined
   /**
    * Only events of which this holds: paths into the event with a value, or with `$eq`, `$ne`, `$lt`, `$lte`, `$gt`, `$gte`, `$in` or `$nin`.
    * @example { 'cache_key.identifier': 'eurusd', 'new_value.bid': { $gte: 2 } }
    */
-  readonly condition?: Readonly<Record<string, unknown>>
+  readonly condition?: Readonly<Record<string, unknown>> | undefined
   /** Further members of each event. */
-  readonly payload?: Readonly<Record<string, unknown>>
+  readonly payload?: Readonly<Record<string, unknown>> | undefined
   /** `metadata`: the old and the new value, the level, and details of the operation; `performance`: how long it took. Default: `['metadata']`. */
-  readonly includes?: readonly (typeof PARTS)[number][]
+  readonly includes?: readonly (typeof PARTS)[number][] | undefined
 }
 
 const OPTIONS: OptionRules<CacheNotification> = {

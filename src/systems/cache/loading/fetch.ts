@@ -35,17 +35,17 @@ import type { Outcome } from './outcome.ts'
 
 export interface FetchOptions {
   /** How long a value is fresh. Default: for ever. */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
   /** How long after that the old value is still returned, while a new one is loaded. Default: 0. */
-  readonly staleSeconds?: number
+  readonly staleSeconds?: number | undefined
   /** How long it is remembered that there is no value: `load` returned undefined. Default: 10, at most `ttlSeconds`. */
-  readonly missSeconds?: number
+  readonly missSeconds?: number | undefined
   /** Longest wait for the value, ms. Default: 30000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Entries the value is computed from: it is removed with them. */
-  readonly dependsOn?: readonly CacheKeyInit[]
+  readonly dependsOn?: readonly CacheKeyInit[] | undefined
   /** Nodes that get a copy. Default: 2. */
-  readonly replicas?: number
+  readonly replicas?: number | undefined
 }
 
 const { count, list, milliseconds, positiveSeconds, seconds } = optionRules

@@ -1,4 +1,5 @@
 /** What programs use as `node.raft`: the same state on several nodes, also of the Python implementation. */
+import type { Optional } from '../../../base/index.ts'
 import type { RaftCounts } from '../raft/counts.ts'
 import type { RaftTimes } from '../raft/mixed-timing.ts'
 
@@ -15,14 +16,14 @@ export interface RaftStateMachine<Command = unknown, Result = unknown> {
   restore(snapshot: Buffer): void
 }
 
-export interface RaftJoinOptions extends Partial<RaftTimes> {
+export interface RaftJoinOptions extends Optional<RaftTimes> {
   /** Text of `persistent_state.json` of the Python member whose place this one takes. It counts at the first start only. */
-  readonly pythonState?: string
+  readonly pythonState?: string | undefined
 }
 
 export interface RaftWaitOptions {
   /** Default: 5000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export interface NodeRaft {

@@ -1,5 +1,5 @@
 /** What a program gets when it joins the default group, also before its node has started. */
-import { type Env, optionProblem, optionRules } from '../../../base/index.ts'
+import { defined, type Env, optionProblem, optionRules } from '../../../base/index.ts'
 import { InvalidOptionError, NoMajorityError } from '../../../wire/index.ts'
 import { NotLeaderError } from '../errors.ts'
 import { RaftCounts } from '../raft/counts.ts'
@@ -168,10 +168,7 @@ function checked(machine: RaftStateMachine, options: RaftJoinOptions): RaftTimes
       throw new InvalidOptionError(`the state machine of a Raft group needs a function ${name}`)
   const problem = optionProblem('a Raft group', options, JOIN_OPTIONS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
-  const given = Object.fromEntries(
-    Object.entries(options).filter(([, value]) => value !== undefined),
-  )
-  const times: RaftTimes = { ...RAFT_TIMES, ...given }
+  const times: RaftTimes = { ...RAFT_TIMES, ...defined(options) }
   const {
     electionTimeoutMaxSeconds: max,
     electionTimeoutMinSeconds: min,

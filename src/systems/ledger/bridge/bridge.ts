@@ -15,9 +15,9 @@ import { coordinatorOf, type FederationRoute, type QueueHub, routeBetween } from
 
 export interface BridgeOptions {
   /** Carries a message to its destination; rejects if that failed. Default: messages wait in the queue of the hub that sends them. */
-  readonly deliver?: (message: QueueMessage, route: FederationRoute) => Promise<void>
+  readonly deliver?: ((message: QueueMessage, route: FederationRoute) => Promise<void>) | undefined
   /** Where the chain of a hub is kept. Default: it ends with the process. */
-  readonly ledgerOf?: (hub: QueueHub) => Promise<Ledger>
+  readonly ledgerOf?: ((hub: QueueHub) => Promise<Ledger>) | undefined
 }
 
 export interface HubNumbers {

@@ -52,15 +52,15 @@ export interface GenesisInit
   extends Partial<Omit<Block, 'block_hash' | 'header_hash' | 'merkle_root'>> {
   readonly miner: string
   /** Every block gets a hash that covers all of it. */
-  readonly isSealed?: boolean
+  readonly isSealed?: boolean | undefined
 }
 
 export interface NextBlockInit {
   readonly miner: string
-  readonly transactions?: readonly Transaction[]
+  readonly transactions?: readonly Transaction[] | undefined
   /** Default: that of the block before. */
-  readonly difficulty?: number
-  readonly nonce?: number
+  readonly difficulty?: number | undefined
+  readonly nonce?: number | undefined
 }
 
 /** Times of blocks rise by at least this. */

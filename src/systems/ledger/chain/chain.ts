@@ -39,10 +39,10 @@ export interface ChainRules {
 export interface ChainInit {
   readonly genesis: Block
   /** Default: `default`. */
-  readonly id?: string
-  readonly consensus?: Partial<ConsensusConfig>
-  readonly crypto?: Partial<CryptoConfig>
-  readonly rules?: ChainRules
+  readonly id?: string | undefined
+  readonly consensus?: Partial<ConsensusConfig> | undefined
+  readonly crypto?: Partial<CryptoConfig> | undefined
+  readonly rules?: ChainRules | undefined
 }
 
 export interface ChainSummary {

@@ -11,11 +11,11 @@ export interface VerifyOptions {
   readonly chainId?: string | undefined
   /** Unix seconds: the first block may not be from the future. */
   readonly now: number
-  readonly rules?: ChainRules
+  readonly rules?: ChainRules | undefined
   /** Hash of a block that has to be there, or its first 16 digits: without one, blocks that are missing at the end can not be noticed. */
   readonly expected?: string | undefined
   /** Called again and again with the number of blocks that are checked. */
-  readonly onProgress?: (blocks: number) => void
+  readonly onProgress?: ((blocks: number) => void) | undefined
 }
 
 export interface VerifiedChain {

@@ -33,15 +33,15 @@ export interface DaoInit {
   readonly name: string
   readonly description: string
   /** Default: `dao_` and a random UUID. */
-  readonly id?: string
-  readonly config?: Partial<DaoConfigInit>
+  readonly id?: string | undefined
+  readonly config?: Partial<DaoConfigInit> | undefined
   /** Default: one of its own. */
-  readonly chain?: Chain
+  readonly chain?: Chain | undefined
   /** Signs its blocks where the chain asks for signatures. Default: a new key. */
-  readonly signer?: Signer
-  readonly createdAt?: number
+  readonly signer?: Signer | undefined
+  readonly createdAt?: number | undefined
   /** Default: nobody and nothing. */
-  readonly organisation?: Organisation
+  readonly organisation?: Organisation | undefined
 }
 
 export type MemberInit = Partial<Member> & Pick<Member, 'member_id' | 'voting_power'>

@@ -24,7 +24,7 @@ export interface NodeLedger extends Ledger {
 
 export interface RecordOptions {
   /** Whom it is about, or for; default: the cluster of the node. */
-  readonly receiver?: string
+  readonly receiver?: string | undefined
   /** Default: `message`. */
-  readonly type?: OperationType
+  readonly type?: OperationType | undefined
 }

@@ -28,11 +28,11 @@ import { chooseRoute } from './route-choice.ts'
 
 export interface LedgerQueueInit {
   /** Default: `queue_` and the time. */
-  readonly id?: string
+  readonly id?: string | undefined
   /** Default: one that ends with the process, and asks for signatures. */
-  readonly ledger?: Ledger
+  readonly ledger?: Ledger | undefined
   /** Default: a new key. */
-  readonly signer?: Signer
+  readonly signer?: Signer | undefined
 }
 
 export interface QueueNumbers {

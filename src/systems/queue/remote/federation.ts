@@ -55,18 +55,18 @@ export interface QueueFederationDeps extends QueueContext {
 }
 
 export interface RemoteSendInit {
-  readonly topic?: string
-  readonly guarantee?: QueueMessageGuarantee
+  readonly topic?: string | undefined
+  readonly guarantee?: QueueMessageGuarantee | undefined
   /** Default: this one if it has the queue, else the best that announces it. */
-  readonly targetCluster?: string
+  readonly targetCluster?: string | undefined
   /** 0: do not wait for the queue's node to say that it has the message. */
-  readonly requiredClusterAcks?: 0 | 1
+  readonly requiredClusterAcks?: 0 | 1 | undefined
   /**
    * Id of the message; default: a new one. A node of this implementation takes a message of an id and a cluster once in five minutes, so that
    * one whose fate is not known can be sent again.
    */
-  readonly messageId?: string
-  readonly options?: QueueSendOptions
+  readonly messageId?: string | undefined
+  readonly options?: QueueSendOptions | undefined
   /** The message becomes a dead letter at once, as it was in the queue before. */
   readonly deadLetter?: DeathRecord | undefined
 }

@@ -33,14 +33,14 @@ export interface GlobalSubscriptionInit {
   /** Of names of queues; wildcards as for topics. */
   readonly queuePattern: string
   /** Default: all. */
-  readonly topicPattern?: string
-  readonly guarantee?: QueueMessageGuarantee
+  readonly topicPattern?: string | undefined
+  readonly guarantee?: QueueMessageGuarantee | undefined
   /** A message is acknowledged when this has returned, or its promise has resolved; else it comes back. */
   readonly deliver: DeliverMessage
   /** Longest time for `deliver` to handle a message; default: as of {@link QueueSubscriptionInit.timeoutMs}. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Default: every cluster that is admitted. */
-  readonly targetClusters?: readonly string[]
+  readonly targetClusters?: readonly string[] | undefined
 }
 
 const OPTIONS = { timeoutMs: optionRules.positiveMilliseconds } as const
