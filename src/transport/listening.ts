@@ -98,7 +98,7 @@ export class AcceptedConnections {
     return this.#total
   }
 
-  /** True once {@link refuseMore} has been called: no more connections are accepted. */
+  /** True once {@link closeAll} has been called: no more connections are accepted. */
   get isClosing(): boolean {
     return this.#closing
   }
@@ -117,18 +117,13 @@ export class AcceptedConnections {
     if (this.#open.size === 0) this.#whenEmpty?.()
   }
 
-  /** Resolves when the last connection is gone. */
-  refuseMore(): Promise<void> {
-    this.#closing = true
-    if (this.#open.size === 0) return Promise.resolve()
-    return new Promise<void>((resolve) => {
-      this.#whenEmpty = resolve
-    })
-  }
-
   /** Closes every connection and resolves when the last is gone. */
   closeAll(): Promise<void> {
-    const empty = this.refuseMore()
+    this.#closing = true
+    if (this.#open.size === 0) return Promise.resolve()
+    const empty = new Promise<void>((resolve) => {
+      this.#whenEmpty = resolve
+    })
     for (const connection of this.#open.values())
       connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
     return empty

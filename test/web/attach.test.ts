@@ -180,6 +180,15 @@ describe('a node attached to a web server', () => {
     expect(await node.call('add', 1, 2)).toBe(3)
   })
 
+  it('serves again when the server listens again', async () => {
+    const { server } = await attached()
+    await new Promise((resolve) => server.close(resolve))
+
+    const client = await connected(`ws://${await listen(server)}/mpreg`)
+
+    expect(await client.call('add', 1, 2)).toBe(3)
+  })
+
   it('rejects what is no server, and wrong options', async () => {
     const node = await createQuietNode()
     const attach = (options: object) => () => node.attach(pagesServer(), options)

@@ -128,10 +128,14 @@ export class ProgramStop {
 
   async #stopAll(): Promise<void> {
     const limit = later(this.#timeoutMs, () => this.#giveUp())
-    const servers = this.#closeServers()
+    let servers = this.#closeServers()
     if (servers !== undefined) {
       const done = Promise.race([servers, this.#serversDone.promise])
-      if (!(await this.#waitHalf('servers', done))) this.#cutServers()
+      if (!(await this.#waitHalf('servers', done))) {
+        this.#cutServers()
+        // Sockets that another library has upgraded stay open even now.
+        servers = undefined
+      }
     }
     await this.#attempt('the node', () => this.#node.stop())
     this.#waitingFor = 'servers and cleanup'

@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 export interface AttachOptions {
   /** Where clients connect: `ws://host:3000/mpreg`. False: nowhere. Default `/mpreg`. */
   readonly path?: string | false | undefined
-  /** The path of the dashboard and the management API, such as `/admin`. They always need a token there. Default: they are not served. */
+  /** The path of the dashboard and the management API, such as `/admin`. They always need a token there. They share the origin of the program's pages, whose scripts can therefore use the session of an operator. Default: they are not served. */
   readonly dashboard?: string | undefined
   /** Serves chosen functions over HTTP. Default: none. */
   readonly gateway?: GatewayOptions | undefined
@@ -26,7 +26,7 @@ export interface GatewayOptions {
   readonly title?: string | undefined
 }
 
-/** A node on the port of a web server. It ends when the server closes or the node stops. */
+/** A node on the port of a web server. It disconnects its clients when the server closes, and ends when the node stops. */
 export interface Attachment {
   /**
    * Answers a request for the dashboard or the gateway. Only needed for requests that bypass the `request` event of the server.

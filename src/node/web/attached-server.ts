@@ -39,7 +39,10 @@ export class AttachedServer implements Attachment, Interceptor {
   /** This and the dashboard are made for their first requests. */
   #gateway: Promise<Gateway> | undefined
   #dashboard: Promise<MountedDashboard> | undefined
+  /** Undefined while it serves. */
   #closing: Promise<void> | undefined
+  /** It was closed by the program or the node, and stays so. */
+  #isEnded = false
 
   constructor(server: Server, options: AttachOptions, log: LogScope) {
     this.#log = log
@@ -48,6 +51,7 @@ export class AttachedServer implements Attachment, Interceptor {
     this.#livePath = options.path ?? LIVE_PATH
     this.#gatewayPaths = options.gateway && new GatewayPaths(options.gateway)
     intercept(server, this)
+    server.on('listening', () => this.#reopen())
   }
 
   get live(): Pick<LiveClients, 'has' | 'total'> | undefined {
@@ -57,6 +61,7 @@ export class AttachedServer implements Attachment, Interceptor {
   /** Called once, when the node runs. */
   open(serving: Serving): void {
     const { access, network, running } = serving
+    if (this.#isEnded) return
     this.#serving = serving
     if (this.#livePath === false) return
     const protocol = this.server instanceof TlsServer ? 'wss' : 'ws'
@@ -93,9 +98,22 @@ export class AttachedServer implements Attachment, Interceptor {
     return true
   }
 
+  serverCloses(): void {
+    this.#closing ??= this.#closeParts()
+  }
+
   close(): Promise<void> {
+    this.#isEnded = true
     this.#closing ??= this.#closeParts()
     return this.#closing
+  }
+
+  /** A server can listen again after it has closed, as it does when its port was taken. */
+  #reopen(): void {
+    if (this.#isEnded || this.#closing === undefined) return
+    this.#closing = undefined
+    this.#dashboard = undefined
+    this.#live?.reopen()
   }
 
   async #closeParts(): Promise<void> {

@@ -14,7 +14,7 @@ export interface Interceptor {
   handle(request: IncomingMessage, response: ServerResponse): boolean
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean
   /** Called when the server stops accepting. It then waits for all its connections, upgraded ones included. */
-  close(): unknown
+  serverCloses(): void
 }
 
 type Upgrade = Parameters<Interceptor['upgrade']>
@@ -34,7 +34,7 @@ export function intercept(server: Server, interceptor: Interceptor): void {
   }
 
   function notifyingClose(callback?: (error?: Error) => void): Server {
-    interceptor.close()
+    interceptor.serverCloses()
     return close(callback)
   }
 

@@ -19,6 +19,7 @@ const LOOK_MS = 20
 export class LiveClients {
   readonly #host: NodeHost
   readonly #upgrades: Upgrades
+  #isClosed = false
 
   constructor(
     running: RunningFabric,
@@ -28,7 +29,11 @@ export class LiveClients {
     this.#host = running.host
     this.#upgrades = network.upgrades(
       { ...connectionLimits(running.host.settings), ...options },
-      (connection) => running.accept(connection),
+      (connection) => {
+        running.accept(connection)
+        // Its token was still being checked when the server closed.
+        if (this.#isClosed) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
+      },
     )
   }
 
@@ -44,16 +49,26 @@ export class LiveClients {
     this.#upgrades.upgrade(request, socket, head)
   }
 
-  /** Closes each connection when it has no running call. Resolves when all are gone. */
-  async close(): Promise<void> {
+  /** Closes each connection when it has no running call. Resolves when all are gone, or after {@link reopen}. */
+  close(): Promise<void> {
     const { clock, timers } = this.#host.env
     const deadlineMs = clock.monotonic() + CALLS_END_MS
-    const gone = this.#upgrades.connections.refuseMore()
-    const look = (): void => this.#closeIdle(clock.monotonic() >= deadlineMs)
-    const stopLooking = timers.every(LOOK_MS, look)
-    look()
-    await gone
-    stopLooking()
+    this.#isClosed = true
+    return new Promise((resolve) => {
+      const look = (): void => {
+        if (!this.#isClosed || this.#upgrades.connections.size === 0) {
+          resolve()
+          return
+        }
+        this.#closeIdle(clock.monotonic() >= deadlineMs)
+        timers.after(LOOK_MS, look)
+      }
+      look()
+    })
+  }
+
+  reopen(): void {
+    this.#isClosed = false
   }
 
   #closeIdle(isOverdue: boolean): void {
