@@ -18,6 +18,7 @@ import { type FormatFlags, formatOption, printBody, printShort } from './output/
 import { indentJson } from './output/json-output.ts'
 import { listAt, numberAt, objectAt, textAt } from './output/json-value.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
+import { queueTable } from './output/queue-table.ts'
 import { zonedTime } from './output/table.ts'
 import { confirmed } from './terminal/confirm.ts'
 
@@ -117,7 +118,9 @@ function declareQueues(queue: Command): void {
     .action((pattern: string | undefined, { format = 'table', ...flags }: ListedFlags) =>
       withClient(flags, async (client) => {
         const text = await ask(client, 'queue_list', { pattern: pattern ?? null })
-        printBody(format === 'table' ? shortList(text) : `{"queues":${text}}`, format)
+        const body =
+          format === 'table' ? await queueTable(client, text, pattern) : `{"queues":${text}}`
+        printBody(body, format)
       }),
     )
 
@@ -352,31 +355,6 @@ function clusterOption(): Option {
 
 function clusterOf({ targetCluster }: ClusterFlags) {
   return { target_cluster: targetCluster ?? null }
-}
-
-/** What a table of queues shows: with the options of each queue it would be too wide for a terminal. */
-interface ListedQueue {
-  readonly queue_name: string
-  readonly cluster_id: string
-  readonly node_id: string
-  /** Nodes of older releases leave out this and the next one. */
-  readonly nodes?: readonly string[]
-  readonly problem?: string | null
-  readonly trouble?: string | null
-  readonly health: string
-  readonly current_subscribers: number
-}
-
-function shortList(text: string): string {
-  const queues = (JSON.parse(text) as readonly ListedQueue[]).map((queue) => ({
-    queue_name: queue.queue_name,
-    nodes: queue.nodes ?? [queue.node_id],
-    cluster_id: queue.cluster_id,
-    health: queue.health,
-    problem: queue.problem ?? queue.trouble ?? null,
-    subscribers: queue.current_subscribers,
-  }))
-  return JSON.stringify({ queues })
 }
 
 /** Nodes of older releases report neither. */

@@ -155,19 +155,27 @@ describe('a message acknowledged too late', () => {
 })
 
 describe('the list of queues', () => {
-  it('fits a terminal as a table, and has everything as JSON', async () => {
+  it('shows how full the queues of all nodes are in a table that fits a terminal, and has everything as JSON', async () => {
     const node = await createNode({ port: 0, enableDefaultQueue: true, logLevel: 'CRITICAL' })
     await node.start()
     const queues = node.queues as NodeQueues
     queues.create('orders')
+    for (const n of [1, 2, 3]) queues.send('orders', 'orders', n)
+    await node.call('queue_receive', 'orders')
+    const settings = { port: 0, enableDefaultQueue: true, peers: [node.url], name: 'other' }
+    const other = await createNode({ ...settings, logLevel: 'CRITICAL' })
+    await other.start()
+    await expect.poll(() => other.queues?.discover('orders').length).toBe(1)
     const list = (...more: string[]) =>
-      mpreg(['queue', 'list', 'ord*', ...more], { MPREG_URL: node.url })
+      mpreg(['queue', 'list', 'ord*', ...more], { MPREG_URL: other.url })
     const { stdout } = await list()
     expect(stdout).toContain(node.url)
+    expect(stdout).toMatch(/waiting\W+in.flight\W+dead\W+consumers.*healthy\W+2\W+1\W+0\W+1\b/is)
     expect(Math.max(...stdout.split('\n').map(({ length }) => length))).toBeLessThan(120)
     expect(JSON.parse((await list('--format', 'json')).stdout)).toMatchObject({
       queues: [{ queue_name: 'orders', metadata: { max_retries: '3' } }],
     })
+    await other.stop()
     await node.stop()
   })
 })

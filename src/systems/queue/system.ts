@@ -35,6 +35,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
   actions: queueActions,
   subjects: { queue: queueSubject },
   includedRights: {
+    queue_list: ['queue_counts'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: ['queue_ack', 'queue_ack_many', 'queue_extend', 'queue_nack', 'queue_progress'],
   },

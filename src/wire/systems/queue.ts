@@ -199,6 +199,17 @@ export interface QueueInfo {
   readonly held_by_key?: HeldByKey
 }
 
+/** A queue at one node. Of a queue that nodes share, the messages are those of all nodes. */
+export interface QueueCounts {
+  readonly queue_name: string
+  readonly node_id: string
+  readonly waiting: number
+  readonly in_flight: number
+  readonly dead_letters: number
+  /** Subscriptions, and consumers that wait for a message or work on one. */
+  readonly consumers: number
+}
+
 /** Of all queues of a node. */
 export interface QueueTotals {
   readonly total_queues: number

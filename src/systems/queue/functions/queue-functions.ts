@@ -6,6 +6,7 @@ import type { SystemFunction } from '../../../system/index.ts'
 import { clusterFunctions } from './cluster-functions.ts'
 import { consumerFunctions } from './consumer-functions.ts'
 import { controlFunctions } from './control-functions.ts'
+import { countFunction } from './count-function.ts'
 import { creationFunctions } from './creation-functions.ts'
 import { inspectFunctions } from './inspect-functions.ts'
 import { mergeFunction } from './merge-function.ts'
@@ -24,6 +25,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): SystemFunction[] {
     transactionFunction(access),
     ...consumerFunctions(access, deps),
     ...inspectFunctions(access, deps),
+    countFunction(access, deps),
     ...controlFunctions(access),
     ...topicFunctions(access, deps),
     ...scheduleFunctions(access, queues),

@@ -1,0 +1,46 @@
+/** What a table of queues shows: how full each is. With its options it would be too wide for a terminal. */
+import { type Client, RpcError } from '../../client-node.ts'
+import type { QueueCounts } from '../../wire/index.ts'
+
+interface ListedQueue {
+  readonly queue_name: string
+  readonly cluster_id: string
+  readonly node_id: string
+  /** Nodes of older releases leave out this and the next two. */
+  readonly nodes?: readonly string[]
+  readonly problem?: string | null
+  readonly trouble?: string | null
+  readonly health: string
+}
+
+/** @param listed the answer of `queue_list` for the pattern. @returns the rows as JSON */
+export async function queueTable(client: Client, listed: string, pattern = '#'): Promise<string> {
+  const counted = Map.groupBy(await countsOf(client, pattern), ({ queue_name }) => queue_name)
+  const queues = (JSON.parse(listed) as readonly ListedQueue[]).map((queue) => {
+    const { cluster_id, health, nodes = [queue.node_id], queue_name } = queue
+    const counts = counted.get(queue_name)?.filter(({ node_id }) => nodes.includes(node_id)) ?? []
+    const [first] = counts
+    return {
+      queue_name,
+      nodes,
+      cluster_id,
+      health,
+      waiting: first?.waiting ?? null,
+      in_flight: first?.in_flight ?? null,
+      dead: first?.dead_letters ?? null,
+      consumers: first === undefined ? null : counts.reduce((sum, one) => sum + one.consumers, 0),
+      problem: queue.problem ?? queue.trouble ?? null,
+    }
+  })
+  return JSON.stringify({ queues })
+}
+
+/** None from a node of an older release. */
+async function countsOf(client: Client, pattern: string): Promise<readonly QueueCounts[]> {
+  try {
+    return (await client.call('queue_counts', pattern)) as readonly QueueCounts[]
+  } catch (error) {
+    if (error instanceof RpcError) return []
+    throw error
+  }
+}

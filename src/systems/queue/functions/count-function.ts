@@ -1,0 +1,66 @@
+/** How full queues are. The catalog does not carry that, for it changes with each message: the nodes that have the queues are asked. */
+import { matchesTopicGlob, withTimeLimit } from '../../../base/index.ts'
+import type { Call } from '../../../rpc/index.ts'
+import type { SystemFunction } from '../../../system/index.ts'
+import type { QueueCounts } from '../../../wire/index.ts'
+import type { Queue } from '../core/queue.ts'
+import { declare, type Given, localOnly, optional, parsed } from './function-parts.ts'
+import type { QueueAccess, QueueFunctionsDeps } from './queue-access.ts'
+
+const NODES_ASKED_MAX = 100
+/** A node that hangs must not hold up the list. */
+const ANSWER_MS = 2_000
+
+export function countFunction(
+  access: QueueAccess,
+  { host, queues }: Pick<QueueFunctionsDeps, 'host' | 'queues'>,
+): SystemFunction {
+  async function ask(node: string, call: Call, pattern: string): Promise<readonly QueueCounts[]> {
+    const kwargs = { queue_name: pattern, local_only: true }
+    const asking = () => access.askNode(node, call, kwargs)
+    const answer = await withTimeLimit(host.env.timers, ANSWER_MS, asking, () => new Error('late'))
+    return parsed(answer as Given<readonly QueueCounts[]>) ?? []
+  }
+
+  return declare(
+    'queue_counts',
+    'Messages and consumers of queues, for each node that has them. Nodes that do not answer are left out.',
+    'list[dict]',
+    {
+      queue_name: optional('str', 'only names that match; * and # are wildcards', '#'),
+      local_only: localOnly,
+    },
+    async (call: Call, pattern: string, isLocal: boolean) => {
+      const nodeId = host.nodeId()
+      const own = queues
+        .list()
+        .filter(({ name }) => matchesTopicGlob(pattern, name))
+        .map((queue) => countsOf(queue, nodeId))
+      const others = [...new Set(queues.discover(pattern).map(({ node_id }) => node_id))]
+        .filter((node) => !isLocal && node !== nodeId && access.problemOf(node) === undefined)
+        .slice(0, NODES_ASKED_MAX)
+      const answers = await Promise.all(
+        others.map((node) => ask(node, call, pattern).catch(() => [])),
+      )
+      return [...own, ...answers.flat()].filter(({ queue_name }) =>
+        host.visibility.shows(queue_name, call.caller),
+      )
+    },
+  )
+}
+
+function countsOf(queue: Queue, nodeId: string): QueueCounts {
+  const counts = queue.statistics()
+  const working =
+    queue.shared?.services().filter(({ inFlight, node }) => node === nodeId && inFlight > 0)
+      .length ?? queue.heldMessages().size
+  return {
+    queue_name: queue.name,
+    node_id: nodeId,
+    waiting: counts.current_queue_size,
+    in_flight: counts.current_in_flight_count,
+    dead_letters: counts.dead_letters,
+    // One that works on a message may or may not wait for the next.
+    consumers: Math.max(queue.subscriptionCount + counts.waiting_receivers, working),
+  }
+}
