@@ -1,7 +1,7 @@
 /** How messages get into the queues of all nodes: those that are sent at the same time by one statement, in the order of sending. */
 import { queueEnded } from '../errors.ts'
 import { gathered } from './gather.ts'
-import { removeSuperseded, replacing } from './keys.ts'
+import { idsOfKeys, removeSuperseded, removing } from './keys.ts'
 import type { Query } from './query.ts'
 import type { SharedAdded, SharedMessage, SharedReplaced } from './shared-queue-store.ts'
 
@@ -58,8 +58,8 @@ const insertFresh = (
 const ADD_ONCE = `${once('', '')} ${insertFresh('')}`
 /** The messages that new ones replace are removed by the same statement, and returned too. */
 const ADD_KEYED = `${once(', $15::text[], $16::text[]', KEYS)}, added AS (${insertFresh(KEYS)}, replace_key),
-  replaced AS (${replacing('added JOIN mpreg.message m ON m.queue = added.queue', 'm.replace_key = added.replace_key')})
-  SELECT queue, name, false AS "isReplaced" FROM added UNION ALL SELECT queue, id, true FROM replaced`
+  replaced AS (${removing(idsOfKeys('added', 0))} RETURNING queue, name)
+  SELECT queue, name, false AS "isReplaced" FROM added UNION ALL SELECT queue, name, true FROM replaced`
 const DIVISION_BY_ZERO = '22012'
 /** $2: the text of its fingerprint, $3: the key of its sender */
 const FIND = `SELECT message AS id, false AS "isNew", text IS NOT DISTINCT FROM $3 AS "isRepeated" FROM mpreg.fingerprint

@@ -3,20 +3,28 @@
  * released stays as it is: a function that has to change gets another name.
  */
 
+/*
+ * A queue is empty one moment and long the next, and the planner has statistics minutes later. Until then it would as soon read a whole queue by another
+ * index for each key. So the indexes here begin with `queue + 0`, and have conditions of their own: a statement that is written so fits no other index.
+ */
+/** Messages that are ready, in a fair queue. */
+export const IN_LANE = 'fair_key IS NOT NULL AND coalesce(due, died) IS NULL'
+export const TAKEN_FROM_LANE = 'fair_key IS NOT NULL AND consumers IS NOT NULL AND died IS NULL'
+export const UNDELIVERED = 'attempt = 0 AND consumers IS NULL AND died IS NULL'
+export const REPLACEABLE = `replace_key IS NOT NULL AND ${UNDELIVERED}`
+
 export const KEY_TABLES = `
   ALTER TABLE mpreg.message ADD COLUMN fair_key text COLLATE "C", ADD COLUMN replace_key text COLLATE "C";
-  -- No other index has the order (-rank, id), so a plan that was made for an empty queue uses this one too.
-  CREATE INDEX message_lane ON mpreg.message (queue, fair_key, (-rank), id) WHERE fair_key IS NOT NULL AND due IS NULL AND died IS NULL;
-  CREATE INDEX message_lane_taken ON mpreg.message (queue, fair_key) WHERE fair_key IS NOT NULL AND consumers IS NOT NULL AND died IS NULL;
-  CREATE INDEX message_replaceable ON mpreg.message (queue, replace_key, id)
-    WHERE replace_key IS NOT NULL AND attempt = 0 AND consumers IS NULL AND died IS NULL;
+  CREATE INDEX message_lane ON mpreg.message ((queue + 0), fair_key, rank DESC, id) WHERE ${IN_LANE};
+  CREATE INDEX message_lane_taken ON mpreg.message ((queue + 0), fair_key) WHERE ${TAKEN_FROM_LANE};
+  CREATE INDEX message_replaceable ON mpreg.message ((queue + 0), replace_key, (-id)) WHERE ${REPLACEABLE};
   -- The key that a fair queue served last. Keys take turns in their alphabetical order.
   CREATE TABLE mpreg.last_key (queue integer PRIMARY KEY REFERENCES mpreg.queue ON DELETE CASCADE, key text COLLATE "C" NOT NULL);
   -- When the rate allows the next delivery of a key.
   CREATE TABLE mpreg.key_pace (
     queue integer NOT NULL REFERENCES mpreg.queue ON DELETE CASCADE, key text COLLATE "C" NOT NULL, paced timestamptz NOT NULL, PRIMARY KEY (queue, key)
   );
-  CREATE INDEX key_pace_next ON mpreg.key_pace (queue, paced)`
+  CREATE INDEX key_pace_next ON mpreg.key_pace ((queue + 0), paced)`
 
 /** Timers are late: so much of a rate is made up for. */
 const LATENESS = "interval '20 ms'"
@@ -25,10 +33,7 @@ const KEYS_LOOKED_AT = 1_000
 /** Messages of a key among which it looks for one that does not wait for its `order_key`. */
 const MESSAGES_LOOKED_AT = 100
 
-const wanted = (
-  m: string,
-): string => `${m}.queue = of_queue AND ${m}.due IS NULL AND ${m}.died IS NULL
-  AND (topics IS NULL OR ${m}.topic || '.' ~ ANY (topics)) AND (lifetime IS NULL OR ${m}.sent > now() - lifetime * interval '1 s')`
+const WANTED = `(topics IS NULL OR topic || '.' ~ ANY (topics)) AND (lifetime IS NULL OR sent > now() - lifetime * interval '1 s')`
 
 /** Takes the first message of a key, unless a limit holds it. Returns its id, or null. */
 const TAKE_OF_KEY = `
@@ -36,6 +41,7 @@ const TAKE_OF_KEY = `
     of_queue integer, of_key text, taker text, topics text[], lifetime float8, node text, key_per_second float8, key_in_flight integer
   ) RETURNS bigint LANGUAGE plpgsql AS $$
   DECLARE
+    c record;
     chosen bigint;
   BEGIN
     IF key_per_second IS NOT NULL
@@ -43,16 +49,21 @@ const TAKE_OF_KEY = `
       RETURN NULL;
     END IF;
     IF key_in_flight IS NOT NULL AND key_in_flight <= (SELECT count(*) FROM mpreg.message
-        WHERE queue = of_queue AND fair_key = of_key AND consumers IS NOT NULL AND died IS NULL) THEN
+        WHERE queue + 0 = of_queue AND fair_key = of_key AND ${TAKEN_FROM_LANE}) THEN
       RETURN NULL;
     END IF;
-    SELECT m.id INTO chosen
-      FROM (SELECT id, -rank AS place, rank, key, attempt FROM mpreg.message w WHERE ${wanted('w')} AND fair_key = of_key
-        ORDER BY -rank, id LIMIT ${MESSAGES_LOOKED_AT}) c JOIN mpreg.message m ON m.id = c.id
-      WHERE m.due IS NULL AND m.died IS NULL AND (c.key IS NULL OR c.attempt > 0
-        OR NOT EXISTS (SELECT FROM mpreg.message WHERE queue = of_queue AND key = c.key AND attempt > 0 AND died IS NULL)
-        AND NOT EXISTS (SELECT FROM mpreg.message e WHERE ${wanted('e')} AND e.key = c.key AND (e.rank > c.rank OR e.rank = c.rank AND e.id < c.id)))
-      ORDER BY c.place, c.id LIMIT 1 FOR UPDATE OF m SKIP LOCKED;
+    FOR c IN SELECT id, key, attempt FROM mpreg.message WHERE queue + 0 = of_queue AND fair_key = of_key AND ${IN_LANE} AND ${WANTED}
+        ORDER BY rank DESC, id LIMIT ${MESSAGES_LOOKED_AT} LOOP
+      IF c.key IS NOT NULL AND c.attempt = 0 THEN
+        -- Another message of its order_key has begun, or is before it. Ranges keep the key in the order, which only one index each has.
+        CONTINUE WHEN (SELECT id FROM mpreg.message WHERE queue = of_queue AND key BETWEEN c.key AND c.key AND attempt > 0 AND died IS NULL
+          ORDER BY key LIMIT 1) IS NOT NULL;
+        CONTINUE WHEN c.id <> (SELECT id FROM mpreg.message WHERE queue = of_queue AND key BETWEEN c.key AND c.key AND due IS NULL AND died IS NULL
+          AND ${WANTED} ORDER BY key, rank DESC, id LIMIT 1);
+      END IF;
+      SELECT id INTO chosen FROM mpreg.message WHERE id = c.id AND coalesce(due, died) IS NULL FOR UPDATE SKIP LOCKED;
+      EXIT WHEN FOUND;
+    END LOOP;
     IF chosen IS NULL THEN
       RETURN NULL;
     END IF;
@@ -65,14 +76,15 @@ const TAKE_OF_KEY = `
     RETURN chosen;
   END $$`
 
+const firstKeyWhere = (bounds: string): string =>
+  `(SELECT fair_key FROM mpreg.message WHERE queue + 0 = of_queue AND ${IN_LANE} AND ${bounds} ORDER BY fair_key LIMIT 1)`
+
 /** The keys that have messages ready, from one index probe each. */
 const keysWhere = (bound: string): string => `(
-  WITH RECURSIVE keys (key) AS (
-    SELECT min(fair_key) FROM mpreg.message WHERE queue = of_queue AND due IS NULL AND died IS NULL AND fair_key ${bound}
-    UNION ALL
-    SELECT (SELECT min(fair_key) FROM mpreg.message WHERE queue = of_queue AND due IS NULL AND died IS NULL AND fair_key > keys.key AND fair_key ${bound})
-      FROM keys WHERE key IS NOT NULL)
-  SELECT key FROM keys WHERE key IS NOT NULL)`
+  WITH RECURSIVE keys (lane) AS (
+    SELECT ${firstKeyWhere(`fair_key ${bound}`)}
+    UNION ALL SELECT ${firstKeyWhere(`fair_key > lane AND fair_key ${bound}`)} FROM keys WHERE lane IS NOT NULL)
+  SELECT lane FROM keys WHERE lane IS NOT NULL)`
 
 const takeOfKey =
   'mpreg.take_of_key(of_queue, this_key, takers[cardinality(taken) + 1], topics, lifetime, node, key_per_second, key_in_flight)'
@@ -138,12 +150,13 @@ const TAKE_IN_TURN = `
       UPDATE mpreg.queue SET paced = next_at WHERE number = of_queue;
     END IF;
     IF next_at <= began THEN
-      next_at := least((SELECT min(paced) FROM mpreg.key_pace WHERE queue = of_queue AND paced > began),
+      next_at := least((SELECT min(paced) FROM mpreg.key_pace WHERE queue + 0 = of_queue AND paced > began),
         CASE WHEN looked_at = ${KEYS_LOOKED_AT} THEN clock_timestamp() + interval '200 ms' END);
     END IF;
     RETURN QUERY SELECT t.place, m.attempt, m.body, m.key IS NOT NULL,
         CASE WHEN next_at IS NULL THEN 0 ELSE greatest(0.001, extract(epoch FROM next_at - clock_timestamp())) END::float8
-      FROM (SELECT) one LEFT JOIN (unnest(taken) WITH ORDINALITY AS t (id, place) JOIN mpreg.message m ON m.id = t.id) ON true;
+      FROM (SELECT) one LEFT JOIN unnest(taken) WITH ORDINALITY AS t (id, place) ON true
+        LEFT JOIN LATERAL (SELECT * FROM mpreg.message WHERE id = t.id LIMIT 1) m ON true;
   END $$`
 
 export const KEY_FUNCTIONS = `${TAKE_OF_KEY};${TAKE_IN_TURN}`

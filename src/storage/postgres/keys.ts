@@ -1,28 +1,34 @@
 /** Statements about the `replace_key` and `fair_key` of messages, besides adding and taking them. */
+import { IN_LANE, REPLACEABLE, TAKEN_FROM_LANE, UNDELIVERED } from './key-schema.ts'
 import type { Query } from './query.ts'
 import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-queue-store.ts'
 
 const AT_ONCE = 1_000
 
-/** Messages that wait for their first delivery: those of the index `message_replaceable`. */
-const replaceable = (m: string): string =>
-  `${m}.replace_key IS NOT NULL AND ${m}.attempt = 0 AND ${m}.consumers IS NULL AND ${m}.died IS NULL`
+/**
+ * Removes messages, unless they were delivered meanwhile. It waits for no lock, so the open transaction of a program delays no node: a message that is
+ * locked is being delivered, or being replaced by another sender.
+ * @param ids selects them
+ */
+export const removing = (ids: string): string => `DELETE FROM mpreg.message WHERE id = ANY (ARRAY(
+  SELECT id FROM mpreg.message WHERE id = ANY (ARRAY(${ids})) AND ${UNDELIVERED} FOR UPDATE SKIP LOCKED))`
 
 /**
- * Removes replaceable messages. It waits for no lock, so the open transaction of a program delays no node: a message that is locked is being delivered, or
- * being replaced by another sender.
- * @param from has `mpreg.message m`
+ * Selects the ids of the replaceable messages of some keys.
+ * @param keys rows with `queue` and `replace_key`
+ * @param kept so many of the newest of each key are left out
  */
-export const replacing = (
-  from: string,
-  which: string,
-  end = 'RETURNING queue, name AS id',
-): string => `
-  DELETE FROM mpreg.message WHERE id IN (
-    SELECT m.id FROM ${from} WHERE ${replaceable('m')} AND ${which} LIMIT ${AT_ONCE} FOR UPDATE OF m SKIP LOCKED)
-  ${end}`
+export const idsOfKeys = (
+  keys: string,
+  kept: 0 | 1,
+): string => `SELECT m.id FROM ${keys} k, LATERAL (
+  SELECT id FROM mpreg.message WHERE queue + 0 = k.queue AND replace_key = k.replace_key AND ${REPLACEABLE} ORDER BY -id OFFSET ${kept}) m`
 
-const HAS_NEWER = `EXISTS (SELECT FROM mpreg.message n WHERE ${replaceable('n')} AND n.queue = m.queue AND n.replace_key = m.replace_key AND n.id > m.id)`
+const REPLACED = 'RETURNING queue, name AS id'
+const SENT_KEYS =
+  '(SELECT DISTINCT * FROM unnest($1::integer[], $2::text[]) AS s (queue, replace_key))'
+const ALL_SUPERSEDED = `SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY queue + 0, replace_key ORDER BY -id) AS place FROM mpreg.message
+  WHERE ${REPLACEABLE}) m WHERE place > 1 LIMIT ${AT_ONCE}`
 
 /**
  * Senders of one key that run at the same time do not see each other's message. Each calls this after its commit, and the later one finds both.
@@ -32,10 +38,9 @@ export function removeSuperseded(
   query: Query,
   sent?: { readonly queues: readonly number[]; readonly keys: readonly string[] },
 ): Promise<readonly SharedReplaced[]> {
-  if (sent === undefined) return query<SharedReplaced>(replacing('mpreg.message m', HAS_NEWER))
-  const from = `(SELECT DISTINCT * FROM unnest($1::integer[], $2::text[])) AS s (queue, key)
-    JOIN mpreg.message m ON m.queue = s.queue AND m.replace_key = s.key`
-  return query<SharedReplaced>(replacing(from, HAS_NEWER), [sent.queues, sent.keys])
+  if (sent === undefined) return query<SharedReplaced>(`${removing(ALL_SUPERSEDED)} ${REPLACED}`)
+  const sql = `${removing(idsOfKeys(SENT_KEYS, 1))} ${REPLACED}`
+  return query<SharedReplaced>(sql, [sent.queues, sent.keys])
 }
 
 /** Gives the messages of a fair queue a lane that nodes of older releases have added without one. */
@@ -56,10 +61,9 @@ export function heldKeys(
     `SELECT key, messages, "isInFlight", sum(messages) OVER ()::bigint AS total FROM (
        SELECT key, bool_or(is_in_flight) AS "isInFlight" FROM (
          SELECT fair_key AS key, true AS is_in_flight FROM mpreg.message
-           WHERE queue = $1 AND fair_key IS NOT NULL AND consumers IS NOT NULL AND died IS NULL GROUP BY fair_key HAVING count(*) >= $2::integer
-         UNION ALL SELECT key, false FROM mpreg.key_pace WHERE queue = $1 AND paced > now()) limited GROUP BY key) held,
-       LATERAL (SELECT count(*) AS messages FROM (SELECT FROM mpreg.message WHERE queue = $1 AND fair_key = held.key AND due IS NULL AND died IS NULL
-         ORDER BY -rank, id) lane) counted
+           WHERE queue + 0 = $1 AND ${TAKEN_FROM_LANE} GROUP BY fair_key HAVING count(*) >= $2::integer
+         UNION ALL SELECT key, false FROM mpreg.key_pace WHERE queue + 0 = $1 AND paced > now()) limited GROUP BY key) held,
+       LATERAL (SELECT count(*) AS messages FROM mpreg.message WHERE queue + 0 = $1 AND fair_key = held.key AND ${IN_LANE}) counted
      WHERE messages > 0 ORDER BY messages DESC, key LIMIT $3`,
     [queue, inFlight, max],
   )

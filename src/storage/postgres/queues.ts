@@ -522,7 +522,7 @@ export class PostgresQueueTables {
   async tidy(): Promise<void> {
     await this.#deps.query("DELETE FROM mpreg.served WHERE since < now() - interval '1 hour'")
     await this.#deps.query(
-      `DELETE FROM mpreg.key_pace WHERE (queue, key) IN (SELECT p.queue, key FROM mpreg.queue q JOIN mpreg.key_pace p ON p.queue = q.number
+      `DELETE FROM mpreg.key_pace WHERE (queue, key) IN (SELECT p.queue, key FROM mpreg.queue q JOIN mpreg.key_pace p ON p.queue + 0 = q.number
            WHERE p.paced < now() - interval '1 s' LIMIT ${FORGOTTEN_AT_ONCE} FOR UPDATE OF p SKIP LOCKED)`,
     )
     await this.#deps.query(

@@ -2,7 +2,7 @@
  * The function by which a program adds a message within a transaction of its own. It runs with the rights of its owner, so the user of the program needs no
  * rights on the tables. As everything in key-schema.ts, it stays as it is once it is released.
  */
-import { replacing } from './keys.ts'
+import { idsOfKeys, removing } from './keys.ts'
 import { CHANNEL } from './wakes.ts'
 
 /**
@@ -23,7 +23,6 @@ export const SEND_FUNCTION = `
     known text;
     claimed text[] := '{}';
     outcome text := 'added';
-    added bigint;
   BEGIN
     SELECT number INTO to_queue FROM mpreg.queue WHERE id = queue_id FOR KEY SHARE;
     IF NOT FOUND THEN
@@ -45,11 +44,11 @@ export const SEND_FUNCTION = `
         VALUES (to_queue, message_id, prepared->>'topic', (prepared->>'rank')::bigint, prepared->>'key', prepared->>'fairKey', prepared->>'replaceKey',
           prepared->>'body', (prepared->>'deliveriesMax')::integer, (prepared->>'pulledSeconds')::float8, (prepared->>'pushedSeconds')::float8, clock,
           CASE WHEN delay > 0 THEN clock + delay * interval '1 s' END)
-        ON CONFLICT (queue, name) DO NOTHING RETURNING id INTO added;
+        ON CONFLICT (queue, name) DO NOTHING;
       outcome := CASE WHEN FOUND THEN 'added' ELSE 'id_taken' END;
     END IF;
     IF outcome = 'added' THEN
-      ${replacing('mpreg.message m', "m.queue = to_queue AND m.replace_key = prepared->>'replaceKey' AND m.id < added", '')};
+      ${removing(idsOfKeys("(SELECT to_queue AS queue, prepared->>'replaceKey' AS replace_key)", 1))};
       PERFORM pg_notify('${CHANNEL}', 'transaction ' || to_queue);
     ELSE
       -- Nothing is remembered of a message that is not added.
