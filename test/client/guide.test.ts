@@ -47,6 +47,7 @@ beforeAll(async () => {
   const mpreg = path.join(folder, 'node_modules', 'mpreg')
   mkdirSync(mpreg, { recursive: true })
   symlinkSync(path.join(root, 'src'), path.join(mpreg, 'src'))
+  symlinkSync(path.join(root, 'node_modules', 'zod'), path.join(folder, 'node_modules', 'zod'))
   const exports = { '.': './src/index.ts', './client': './src/client-node.ts' }
   writeFileSync(
     path.join(mpreg, 'package.json'),
