@@ -143,6 +143,8 @@ export interface QueuesSnapshot {
     readonly name: string
     readonly subscriptions: number
     readonly isPaused: boolean
+    /** Messages that a limit of their key holds. */
+    readonly heldByKey: number
   })[]
 }
 
@@ -408,6 +410,7 @@ export class LocalQueues {
         name: queue.name,
         subscriptions: queue.subscriptionCount,
         isPaused: queue.isPaused,
+        heldByKey: queue.heldByKey()?.messages ?? 0,
         ...queue.statistics(),
       })),
     }

@@ -56,6 +56,10 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
           'Messages that wait for a consumer, or for their delay.',
           'current_queue_size',
         ],
+        queue_messages_held: [
+          'Waiting messages that a limit of their fair_key holds.',
+          'heldByKey',
+        ],
         queue_messages_in_flight: [
           'Messages delivered and not acknowledged yet.',
           'current_in_flight_count',
