@@ -28,6 +28,7 @@ function startProgram({
   freeAtMs = 0,
   isSilent = false,
   isReleaseSilent = false,
+  stopsAtMs = Number.POSITIVE_INFINITY,
 }) {
   const env = createVirtualEnv({ seed: 1 })
   const released: number[] = []
@@ -53,7 +54,10 @@ function startProgram({
           )
         return env.clock.monotonic() >= freeAtMs ? 7 : 0
       },
-      renew: async () => true,
+      async renew() {
+        if (env.clock.monotonic() < stopsAtMs) return true
+        throw Object.assign(new Error('stopped'), { code: 'node_stopped' })
+      },
       async release() {
         released.push(env.clock.monotonic())
         if (isSilent || isReleaseSilent) await new Promise(() => {})
@@ -127,6 +131,13 @@ describe('a program', () => {
     void leader.stop().then(() => (isStopped = true))
     await env.advance(3_000)
     expect([isStopped, released, env.pendingTimers]).toEqual([true, [1_000], 0])
+  })
+
+  it('loses its lock at the next renewal after its node has stopped', async () => {
+    const { coordination, env } = startProgram({ stopsAtMs: 1_000 })
+    const { signal } = await coordination.lock('nightly')
+    await env.advance(2_000)
+    expect([signal.aborted, env.pendingTimers]).toEqual([true, 0])
   })
 
   it('gets a free lock without any time to wait', async () => {

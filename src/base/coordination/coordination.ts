@@ -5,6 +5,7 @@ import {
   awaitRelease,
   type HeldLease,
   holdLease,
+  isNodeStopped,
   type LeaseOptions,
   type LeaseService,
 } from './held-lease.ts'
@@ -256,9 +257,4 @@ async function nextLease(
       await backOff(env, failures, stopped).catch(() => {})
     }
   }
-}
-
-/** Only the program of a member gets this error. Its leaders and watches end with the node. */
-function isNodeStopped(error: unknown): boolean {
-  return (error as { readonly code?: unknown }).code === 'node_stopped'
 }

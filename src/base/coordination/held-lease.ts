@@ -85,6 +85,11 @@ export async function awaitRelease(
   ).catch(() => {})
 }
 
+/** Only the program of a member gets this error. Its locks, leaders and watches end with the node. */
+export function isNodeStopped(error: unknown): boolean {
+  return (error as { readonly code?: unknown }).code === 'node_stopped'
+}
+
 class Lease {
   readonly #env: LeaseEnv
   readonly #service: LeaseService
@@ -203,7 +208,9 @@ class Lease {
   #renewLater(): void {
     this.#cancelRenewal = this.#env.timers.after(this.#leaseMs / RENEWALS, () => {
       this.#renew()
-        .catch(() => {})
+        .catch((error: unknown) => {
+          if (isNodeStopped(error)) this.#lose('ends, since its node has stopped')
+        })
         .finally(() => {
           if (!this.#aborter.signal.aborted) this.#renewLater()
         })
