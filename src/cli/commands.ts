@@ -62,6 +62,12 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'run',
+    summary: 'Run your own program on every core, behind one port.',
+    declare: async (command) => (await import('./processes.ts')).declareRunCommand(command),
+    examples: { '': 'mpreg run shop.mts --processes max' },
+  },
+  {
     name: 'client',
     summary: 'Call functions, publish and subscribe.',
     async declare(command, { words }) {
@@ -178,6 +184,7 @@ export const topCommands: readonly TopCommand[] = [
       restart: 'mpreg node restart eu-web-1',
       settings: 'mpreg node settings eu-web-1',
       differences: 'mpreg node differences',
+      processes: 'mpreg node processes',
       ready: 'mpreg node ready --wait 30',
     },
   },

@@ -6,7 +6,9 @@ import {
   createOperatedNode,
   type GivenSetting,
   givenByOptions,
+  isSupervisedProcess,
   type Node,
+  ProcessesError,
   problemsOfOptions,
   SettingsError,
   type ShownSetting,
@@ -24,6 +26,7 @@ import {
 import { CommandFailure, EXIT_FAILURE, UsageError, verboseWanted } from './output/outcome.ts'
 import { notice } from './output/remark.ts'
 import { printTable } from './output/table.ts'
+import { processesOption, runProcesses } from './processes.ts'
 
 export function declareServerCommands(server: Command, program: Command): void {
   const start = server
@@ -35,9 +38,12 @@ export function declareServerCommands(server: Command, program: Command): void {
       '\nSettings without an option come from the file, or from MPREG_… variables: docs/settings.md lists them.',
     )
   for (const option of serverStartOptions()) start.addOption(commandLineOption(option))
-  start.action((file: string | undefined, options: Record<string, unknown>) =>
-    run(file, [...givenByOptions(givenOnly(start, options)), ...verbosity(program)]),
-  )
+  start.addOption(processesOption())
+  start.action((file: string | undefined, { processes, ...options }: Record<string, unknown>) => {
+    const given = [...givenByOptions(givenOnly(start, options)), ...verbosity(program)]
+    const isSupervisor = processes !== undefined && !isSupervisedProcess()
+    return isSupervisor ? runMachine(file, given, processes as number) : run(file, given)
+  })
 
   server
     .command('start-config')
@@ -72,6 +78,27 @@ async function run(given: string | undefined, options: readonly GivenSetting[]):
   const file = existingFile(given)
   const node = await correctable(wrongSettings, () => createOperatedNode({ ...input, file }))
   return serve(node, () => reloadRouting(node, file))
+}
+
+/** Each process runs the same command line. Wrong settings are reported here, as they are for a single node. */
+async function runMachine(
+  given: string | undefined,
+  options: readonly GivenSetting[],
+  count: number,
+): Promise<void> {
+  const file = given === undefined ? undefined : existingFile(given)
+  const input = { options, environment: process.env, ...(file !== undefined && { file }) }
+  await correctable(file === undefined ? wrongOptions : wrongSettings, () =>
+    settingsOfOperator(input),
+  )
+  outliveOutput()
+  const [, program = '', ...args] = process.argv
+  await runProcesses({
+    program,
+    args,
+    count,
+    onReady: ({ monitoringUrl, sharedUrl }) => printEndpoint({ url: sharedUrl, monitoringUrl }),
+  })
 }
 
 interface SettingsFlags extends FormatFlags {
@@ -160,6 +187,7 @@ async function correctable<T>(
   try {
     return await read()
   } catch (error) {
+    if (error instanceof ProcessesError) throw expectedFailure(error)
     throw error instanceof SettingsError ? failure(error) : error
   }
 }
@@ -171,7 +199,7 @@ async function serve(node: Node, onHangUp?: () => void): Promise<void> {
     throw expectedFailure(error) ?? error
   })
   if (onHangUp !== undefined) process.on('SIGHUP', onHangUp)
-  printEndpoint(node)
+  if (!isSupervisedProcess()) printEndpoint(node)
   await stopped
 }
 

@@ -27,6 +27,8 @@ export interface ResponseFrame {
   readonly intermediate_results?: readonly Readonly<Record<string, unknown>>[]
   readonly execution_summary?: Readonly<Record<string, unknown>> | null
   readonly trace?: unknown
+  /** In the first answer of a process of a machine. */
+  readonly machine?: unknown
   /** Of a cache. */
   readonly entry?: { readonly value: unknown }
   readonly error_message?: unknown

@@ -64,6 +64,7 @@ import {
 } from './errors.ts'
 import { createFollowed, type Followed, type PartReceiver } from './followed-requests.ts'
 import { type MessageHeaders, presentHeaders } from './headers.ts'
+import { MachineSession, type Repetition, repetitionOf, repetitions } from './machine-session.ts'
 import type { CacheKind, Kind, Pending } from './pending-request.ts'
 import { NodeSubscriptions, type SubscriptionLink } from './topics/node-subscriptions.ts'
 import type { Subscription, SubscriptionRecord } from './topics/subscription.ts'
@@ -90,10 +91,15 @@ const HEARTBEAT_CHECK_MS = 10_000
  */
 const SILENT_CHECKS_MAX = 7
 const HEARTBEAT_PREFIX = 'heartbeat-'
+/** Before the next dial to a machine. Its supervisor needs a moment to notice a dead process, and passes connections to it until then. */
+const MACHINE_REDIAL_MS = 50
+/** Failed dials after which calls that wait to be repeated fail. */
+const REPEAT_DIALS_MAX = 2
 const CALLS: ReadonlySet<Kind> = new Set<Kind>(['value', 'raw', 'traced', 'results', 'full'])
 
 /** Whether a request without an answer may have been carried out. A stopping node answers every call it has begun before it closes its connections. */
-function mayHaveRun({ kind }: Pending, closed: CloseInfo | undefined): boolean {
+function mayHaveRun({ kind, receipt }: Pending, closed: CloseInfo | undefined): boolean {
+  if (receipt?.isRepeated === true) return true
   const isStopping =
     closed?.code === CLOSE_GOING_AWAY &&
     (closed.reason === SHUTDOWN_REASON || closed.reason === TOO_LATE_REASON)
@@ -140,6 +146,8 @@ export class NodeClient extends ClientBase {
   readonly #followed: Followed
   readonly #stopHeartbeat: () => void
   #connection: Connection | undefined
+  /** Undefined: no answer has come from a process of a machine. */
+  #machine: MachineSession | undefined
   #state: ClientState = 'connecting'
   #opening: { resolve(): void; reject(error: Error): void } | undefined
   #lastSentMs: number
@@ -238,8 +246,10 @@ export class NodeClient extends ClientBase {
     this.#silentChecks = 0
     this.#badFrameLogged = false
     const waiting = this.#pending.values()
+    this.#machine?.greet()
     // Subscriptions come first: messages that the waiting requests cause must not be missed.
     this.#subscriptions.connected()
+    this.#repeatInterrupted()
     for (const pending of waiting) if (!pending.sent) this.#transmit(pending)
     this.#become('connected')
     this.#opening?.resolve()
@@ -254,6 +264,7 @@ export class NodeClient extends ClientBase {
   /** An attempt failed, or the connection ended. */
   #waiting(error: Error, closed: CloseInfo | undefined): void {
     this.#lastFailure = error
+    if (closed === undefined) this.#giveUpInterrupted(error)
     if (this.#log.debugOn)
       this.#log.debug(`not connected url=${this.#options.url}: ${error.message}`)
     if (this.#opening !== undefined) {
@@ -335,18 +346,72 @@ export class NodeClient extends ClientBase {
     if (info.code === CLOSE_POLICY_VIOLATION)
       this.#log.warn(`${this.#options.url} closed the connection: ${info.reason}`)
     const tooLarge = this.#tooLarge(info)
+    const isAtMachine =
+      this.#machine?.isWelcomed === true &&
+      info.code !== CLOSE_POLICY_VIOLATION &&
+      info.code !== CLOSE_TOO_BIG
     for (const pending of this.#pending.values()) {
       if (!pending.sent && pending.kind !== 'upkeep') continue
+      if (isAtMachine && this.#keepForNextProcess(pending, info)) continue
       this.#unregister(pending)
       if (pending === tooLarge?.pending) {
         pending.reject(tooLarge.error)
         continue
       }
-      const message = `connection to ${this.#options.url} lost before the answer: ${cause.message}`
-      pending.reject(
-        new ConnectionLostError(message, { cause, mayHaveRun: mayHaveRun(pending, info) }),
-      )
+      pending.reject(this.#lostError(cause, mayHaveRun(pending, info)))
     }
+    if (isAtMachine) this.#reconnector.retryAfter(MACHINE_REDIAL_MS)
+  }
+
+  #lostError(cause: Error, mayHaveRun: boolean): ConnectionLostError {
+    const message = `connection to ${this.#options.url} lost before the answer: ${cause.message}`
+    return new ConnectionLostError(message, { cause, mayHaveRun })
+  }
+
+  /** Keeps a call for the next process of the machine. False: it can not be sent again. */
+  #keepForNextProcess(pending: Pending, info: CloseInfo): boolean {
+    if (pending.receipt === undefined) return false
+    if (!mayHaveRun(pending, info)) {
+      pending.text = pending.receipt.text
+      pending.sent = false
+      pending.receipt = undefined
+      return true
+    }
+    if (repetitionOf(pending) === undefined) return false
+    this.#machine?.interrupted.push(pending)
+    return true
+  }
+
+  /** The calls that wait to be repeated, and have neither timed out nor been aborted. */
+  #takeInterrupted(): readonly Pending[] {
+    const taken = this.#machine?.interrupted.splice(0) ?? []
+    return taken.filter((pending) => this.#pending.get(pending.u) === pending)
+  }
+
+  #repeatInterrupted(): void {
+    for (const pending of this.#takeInterrupted()) {
+      const { frame } = repetitionOf(pending) as Repetition
+      if (pending.receipt !== undefined) pending.receipt.isRepeated = true
+      try {
+        this.#sendQuietly(frame)
+      } catch (error) {
+        this.#unregister(pending)
+        pending.reject(this.#lostError(error as Error, true))
+      }
+    }
+  }
+
+  #giveUpInterrupted(cause: Error): void {
+    if (this.#machine === undefined || ++this.#machine.failedDials < REPEAT_DIALS_MAX) return
+    for (const pending of this.#takeInterrupted()) {
+      this.#unregister(pending)
+      pending.reject(this.#lostError(cause, true))
+    }
+  }
+
+  /** Sends a call that another client had sent to a process of the same machine. */
+  repeat<T>({ frame, kind, u }: Repetition, timeoutMs: number, signal?: AbortSignal): Promise<T> {
+    return this.#ask(u, frame, kind, timeoutMs, signal)
   }
 
   /** The request for which the node has closed the connection: the largest one. */
@@ -380,7 +445,8 @@ export class NodeClient extends ClientBase {
     for (const pending of this.#pending.values()) {
       this.#unregister(pending)
       if (!pending.sent && error !== cause) pending.reject(this.#notConnected('any more'))
-      else pending.reject(mayHaveRun(pending, closed) ? error : notBegun)
+      else if (!mayHaveRun(pending, closed)) pending.reject(notBegun)
+      else pending.reject(error === cause ? error : withRepetition(error, pending))
     }
     this.#deadlines.close()
   }
@@ -418,6 +484,7 @@ export class NodeClient extends ClientBase {
         handle: undefined,
         sent: text === undefined,
         unhook: undefined,
+        receipt: undefined,
       }
       if (signal !== undefined) {
         const abort = () => {
@@ -439,9 +506,10 @@ export class NodeClient extends ClientBase {
 
   #transmit(pending: Pending): void {
     const connection = this.#connection
-    if (connection === undefined) return
+    const machine = this.#machine
+    if (connection === undefined || (machine?.isHolding && pending.kind !== 'upkeep')) return
     try {
-      pending.sent = connection.send(pending.text)
+      pending.sent = connection.send(machine?.numbered(pending) ?? pending.text)
     } catch (error) {
       this.#unregister(pending)
       pending.reject(error)
@@ -467,7 +535,12 @@ export class NodeClient extends ClientBase {
   #answered(frame: ResponseFrame, text: string): void {
     const id = frame.role === 'pubsub-ack' ? (frame.operation_id ?? frame.u) : frame.u
     const pending = typeof id === 'string' ? this.#pending.get(id) : undefined
+    if (frame.machine === true && this.#machine === undefined) {
+      this.#machine = new MachineSession((sent) => this.#sendQuietly(sent))
+      this.#machine.greet()
+    }
     if (pending === undefined) {
+      if (this.#machine?.receive(frame)) return
       if (frame.role === 'rpc-parts' && this.#followed.reported(frame, text.length)) return
       if (typeof id !== 'string' || !id.startsWith(HEARTBEAT_PREFIX)) this.#framesIgnored++
       return
@@ -764,6 +837,15 @@ export class NodeClient extends ClientBase {
       reconnects: Math.max(0, this.#connects - 1),
     }
   }
+}
+
+/** An error of its own for a call that another process of its machine can finish. */
+function withRepetition(error: Error, pending: Pending): Error {
+  const repetition = repetitionOf(pending)
+  if (repetition === undefined) return error
+  const own = new ConnectionLostError(error.message, { cause: error.cause })
+  repetitions.set(own, repetition)
+  return own
 }
 
 /** What came while a call could not wait counts, too. */

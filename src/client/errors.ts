@@ -1,9 +1,11 @@
 /** Errors on the caller's side. Every class has a stable `code`. */
 import {
   answeredError,
+  CALL_INTERRUPTED,
   MpregError,
   messageWithCause,
   NODE_STOPPING,
+  REPEAT_UNKNOWN,
   RPC_CODES,
   RpcError,
 } from '../wire/browser.ts'
@@ -169,6 +171,11 @@ export function rpcErrorOf(error: {
     )
   }
   const object = { ...error, details: error.details }
+  if (error.message === CALL_INTERRUPTED) return new ConnectionLostError(String(error.details))
+  if (error.message === REPEAT_UNKNOWN)
+    return new ConnectionLostError(
+      'the connection was lost before the answer; the call may have run',
+    )
   if (error.code === RPC_CODES.commandNotFound)
     return new CommandNotFoundError(object, messageWithCause(object))
   const { waits } = (error.explanation ?? {}) as { readonly waits?: unknown }

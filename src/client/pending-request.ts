@@ -23,4 +23,25 @@ export interface Pending {
   handle: DeadlineHandle<Pending> | undefined
   sent: boolean
   unhook: (() => void) | undefined
+  /** Only for calls to a process of a machine. */
+  receipt: Receipt | undefined
+}
+
+/** The numbered calls of one connection to a process of a machine. */
+export interface CallStream {
+  /** Undefined until the process has sent it. */
+  ticket: string | undefined
+  /** Node ids of the processes of the machine. */
+  urls: readonly string[]
+  lastSeq: number
+}
+
+/** What is kept of a numbered call until its answer. */
+interface Receipt {
+  readonly stream: CallStream
+  readonly seq: number
+  /** The call without its number. */
+  readonly text: string
+  /** It was sent to a second process, and is not sent again. */
+  isRepeated: boolean
 }

@@ -112,7 +112,7 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
         done()
       })
     }
-    await opening.listen({ host, port: wanted })
+    await opening.listen({ host, port: wanted, exclusive: true })
     return opening
   }
 

@@ -28,6 +28,7 @@ import { auditSystem } from './audit/system.ts'
 import { hubsSystem } from './hubs/system.ts'
 import { persistenceSystem } from './persistence/system.ts'
 import { presenceSystem } from './presence/system.ts'
+import { machineSystem } from './processes/system.ts'
 import type { NodeQueues } from './program/program-queues.ts'
 import { silencesSystem } from './silences/system.ts'
 import { tokensSystem } from './tokens/system.ts'
@@ -50,6 +51,7 @@ export const definitions: readonly SystemDefinition[] = [
   commandsSystem,
   ledgerSystem,
   presenceSystem,
+  machineSystem,
 ]
 
 /** What programs reach as `node.NAME`. */

@@ -3,7 +3,7 @@
  *
  * Start at lifecycle/running-node.ts. Folders: `lifecycle` creates, starts, drains and stops a node; `wiring` connects its parts; `sessions` serves what comes in;
  * `placement` connects calls to the nodes that can run them; `program` has the senders and consumers of the node's own program;
- * `web` serves on the port of a web server of the program.
+ * `web` serves on the port of a web server of the program; `processes` runs a node on each core of a machine.
  */
 
 export type { Contract } from '../client/for-nodes.ts'
@@ -29,6 +29,10 @@ export { loadMonitoring } from './monitoring/load.ts'
 export type { WorkerFunction } from './placement/worker-pool.ts'
 export type { Machine } from './process/machine.ts'
 export type { StopOptions, StopStep } from './process/stop-on-signals.ts'
+export { ProcessesError } from './processes/errors.ts'
+export { loadSupervisor } from './processes/load.ts'
+export { isSupervisedProcess } from './processes/messages.ts'
+export type { SuperviseOptions } from './processes/supervisor/supervise.ts'
 export type { NodeQueues } from './program/program-queues.ts'
 export type { TypedNode } from './program/typed-node.ts'
 export { SubscriptionError } from './sessions/in-process-subscriptions.ts'

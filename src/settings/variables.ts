@@ -44,6 +44,8 @@ const otherMeanings: ReadonlySet<string> = new Set([
   'MPREG_CLI_VERBOSE',
   'MPREG_PORT_LOCK_DIR',
   'MPREG_PICTURE',
+  'MPREG_PROCESS',
+  'MPREG_SUPERVISOR_PID',
 ])
 
 /** Whether a variable means something else than a setting. */

@@ -51,7 +51,7 @@ export {
 export { readRecords, type VerifiedRecords, verifyRecords } from './records/verify-records.ts'
 export type { StorageReport } from './sqlite/maintenance.ts'
 export { openSqliteStorage, type SqliteOptions } from './sqlite/storage.ts'
-export { databaseIn, nodeDirectory, usualDatabases } from './state-directory.ts'
+export { databaseIn, nodeDirectory, processDirectories, usualDatabases } from './state-directory.ts'
 export type {
   Journal,
   NodeStorage,

@@ -25,7 +25,23 @@ export function databaseIn(path: string): string {
 export function usualDatabases(): string[] {
   const below = (folder: string): string[] =>
     existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : []
-  return below(stateDirectory()).flatMap(below).map(databaseIn).filter(existsSync)
+  return below(stateDirectory())
+    .flatMap(below)
+    .flatMap((node) => [node, ...processDirectories(node).map(({ name }) => join(node, name))])
+    .map(databaseIn)
+    .filter(existsSync)
+}
+
+/** Where a node runs as several processes, the first keeps its state in its directory, and each other in one of these below it. */
+export function processDirectories(directory: string): { name: string; number: number }[] {
+  try {
+    return readdirSync(directory)
+      .filter((name) => /^process-\d+$/.test(name) && readdirSync(join(directory, name)).length > 0)
+      .map((name) => ({ name, number: Number(name.slice('process-'.length)) }))
+  } catch {
+    // Whoever opens the directory reports what is wrong with it.
+    return []
+  }
 }
 
 /** https://specifications.freedesktop.org/basedir-spec, and where Windows and macOS have it. */

@@ -38,6 +38,8 @@ export interface SystemHost {
   storage(): NodeStorage | undefined
   /** Locks and settings that several nodes agree on; undefined: this node has no member of a group. */
   coordination(): Coordination | undefined
+  /** Where the node is one of several processes of a machine: resolves with true in the first of them that asks for a key and a time. */
+  readonly claimOnMachine?: ((key: string, dueMs: number) => Promise<boolean>) | undefined
   /** Puts something on record so that nobody can change it unnoticed, once the node has started; undefined: it keeps no ledger. */
   ledger(): { record(data: unknown): Promise<unknown> } | undefined
   /** The node's URL; its port is 0 until the node has one. */

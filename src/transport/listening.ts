@@ -73,8 +73,9 @@ function bind(server: Server, options: ListenOptions): Promise<void> {
       )
     }
     server.once('error', onError)
-    // Not shared with another process: a port conflict must show.
-    server.listen({ host: options.host, port: options.port, exclusive: true }, () => {
+    // Unless it is meant to be shared with other processes, a port conflict must show.
+    const exclusive = options.isShared !== true
+    server.listen({ host: options.host, port: options.port, exclusive }, () => {
       server.off('error', onError)
       // In a later turn: a program that starts many nodes one after another would otherwise let none of them accept a connection meanwhile.
       setImmediate(resolve)

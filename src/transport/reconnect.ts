@@ -62,6 +62,14 @@ export class Reconnector {
     this.#connection = undefined
   }
 
+  /** Shortens the present wait, for an owner who knows that another server is there. */
+  retryAfter(delayMs: number): void {
+    if (this.#isStopped || this.#connection !== undefined) return
+    this.#cancelWait?.()
+    this.#failures = 0
+    this.#cancelWait = this.#deps.env.timers.after(delayMs, () => void this.#attempt())
+  }
+
   async #attempt(): Promise<void> {
     this.#abort = new AbortController()
     try {

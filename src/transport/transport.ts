@@ -152,6 +152,8 @@ export interface ListenOptions {
   readonly host: string
   /** 0: any free port. */
   readonly port: number
+  /** In a worker of `node:cluster`: share the port with the other workers. */
+  readonly isShared?: boolean
   readonly kind?: ConnectionKind
   readonly tls?: TlsOptions
   readonly limits?: Partial<Limits>

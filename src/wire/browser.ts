@@ -30,6 +30,14 @@ export {
   type WaitTarget,
 } from './rpc/follow-client.ts'
 export {
+  CALL_INTERRUPTED,
+  MACHINE_HELLO,
+  MACHINE_HOLDING,
+  machineRepeat,
+  numberedCall,
+  REPEAT_UNKNOWN,
+} from './rpc/machine-frames.ts'
+export {
   answeredError,
   messageWithCause,
   NODE_STOPPING,

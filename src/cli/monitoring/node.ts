@@ -14,6 +14,7 @@ import { CommandFailure } from '../output/outcome.ts'
 import { printResult, remark } from '../output/remark.ts'
 import { answerFailure, requireChanges } from './answers.ts'
 import type { JsonAnswer, MonitorClient } from './client.ts'
+import { addProcessesCommand } from './node-processes.ts'
 import { addRestartCommand } from './node-restart.ts'
 import { addSettingsCommands } from './node-settings.ts'
 
@@ -29,6 +30,7 @@ const NODE = 'name or URL of the node; default: the one that is asked'
 export function declareNodeCommands(node: Command): void {
   addRestartCommand(node)
   addSettingsCommands(node)
+  addProcessesCommand(node)
 
   monitoringOptions(node.command('drain'))
     .description(

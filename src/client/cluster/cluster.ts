@@ -30,6 +30,7 @@ import {
 } from '../errors.ts'
 import type { PartReceiver } from '../followed-requests.ts'
 import type { MessageHeaders } from '../headers.ts'
+import { repetitions } from '../machine-session.ts'
 import type { CacheKind } from '../pending-request.ts'
 import type { Subscription } from '../topics/subscription.ts'
 import type {
@@ -241,6 +242,8 @@ class ClusterNodesClient extends ClientBase {
         this.#endpoints.answered(url, clock.monotonic() - startedMs)
         return result
       } catch (error) {
+        const repeated = await this.#repeatAtMachine<T>(error, url, deadlineMs, request.signal)
+        if (repeated !== undefined) return repeated.result
         attempts.last = error
         this.#noteAnswer(url, error, startedMs)
         const wasReady = ready !== undefined
@@ -248,6 +251,33 @@ class ClusterNodesClient extends ClientBase {
       }
     }
     throw this.#failureOf(attempts)
+  }
+
+  /**
+   * Lets another process of the same machine finish a call whose process has died. Undefined: none has, and the first error stands.
+   * @throws what the function threw
+   */
+  async #repeatAtMachine<T>(
+    error: unknown,
+    lostUrl: string,
+    deadlineMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<{ readonly result: T } | undefined> {
+    const repetition = repetitions.get(error as object)
+    if (repetition === undefined) return undefined
+    const other = this.#endpoints
+      .candidates()
+      .find(({ nodeId = '', url }) => url !== lostUrl && repetition.urls.includes(nodeId))
+    if (other === undefined) return undefined
+    try {
+      const client = await this.#links.open(other.url)
+      const leftMs = Math.max(1, deadlineMs - this.#env.clock.monotonic())
+      return { result: await client.repeat<T>(repetition, leftMs, signal) }
+    } catch (failure) {
+      signal?.throwIfAborted()
+      if (failure instanceof RpcError && !isStopping(failure)) throw failure
+      return undefined
+    }
   }
 
   #countAttempt(attempts: Attempts): void {

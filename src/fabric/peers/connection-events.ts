@@ -67,7 +67,7 @@ export interface ReconnectHistory {
   readonly reconnects_10m: number
   /** When another process was linked after one that ended without a goodbye, Unix seconds, the latest last: the last 32 since a goodbye. */
   readonly crash_restarts_at: readonly number[]
-  /** The same after one that said goodbye: the last 32. */
+  /** The same after one that said goodbye, unless for maintenance: the last 32. */
   readonly goodbye_restarts_at: readonly number[]
   /** When a process was linked again that another one had replaced, Unix seconds, the latest last: the last 32. Two processes use the URL. */
   readonly returned_at: readonly number[]
@@ -143,10 +143,18 @@ export class ConnectionEvents {
   /** Most reconnects first. */
   reconnects(): ReconnectHistory[] {
     return [...this.#histories.values()]
-      .map(({ flapsMs, instanceId: _instanceId, replaced: _replaced, ...shown }) => ({
-        ...shown,
-        reconnects_10m: this.#recentFlaps(flapsMs),
-      }))
+      .map(
+        ({
+          flapsMs,
+          instanceId: _instanceId,
+          isInMaintenance: _isInMaintenance,
+          replaced: _replaced,
+          ...shown
+        }) => ({
+          ...shown,
+          reconnects_10m: this.#recentFlaps(flapsMs),
+        }),
+      )
       .sort((a, b) => b.reconnects - a.reconnects)
   }
 
@@ -178,6 +186,7 @@ export class ConnectionEvents {
         history.lost++
         history.last_lost_at = timestamp
         history.last_why = event.why
+        history.isInMaintenance = event.goodbye === 'maintenance'
         history.last_code = event.code
         history.last_reason = event.reason
         break
@@ -213,7 +222,7 @@ function noteProcess(
   }
   if (why === 'goodbye' || why === 'departed') {
     history.crash_restarts_at = []
-    if (isOther)
+    if (isOther && history.isInMaintenance !== true)
       history.goodbye_restarts_at = [...history.goodbye_restarts_at, timestamp].slice(-FLAPS_KEPT)
   } else if (isOther && (why === 'closed' || why === 'restarted')) {
     history.crash_restarts_at = [...history.crash_restarts_at, timestamp].slice(-FLAPS_KEPT)
@@ -223,6 +232,8 @@ function noteProcess(
 type History = {
   -readonly [K in Exclude<keyof ReconnectHistory, 'reconnects_10m'>]: ReconnectHistory[K]
 } & {
+  /** Its last goodbye was for maintenance, such as a reload: its return is planned. */
+  isInMaintenance?: boolean
   /** The process of the latest link. */
   instanceId: string
   /** Processes before it, the latest last. */

@@ -39,6 +39,8 @@ import type { MetersDeps } from '../monitoring/meters.ts'
 import { loadStorage } from '../persistence/node-storage.ts'
 import { createStreamSink } from '../process/stream-sink.ts'
 import type { TypedNode } from '../program/typed-node.ts'
+import { refuseLeftStorage } from '../processes/left-storage.ts'
+import { isSupervisedProcess } from '../processes/messages.ts'
 import { type Declarations, declarationsOf, loadSystems } from '../wiring/declarations.ts'
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
@@ -146,10 +148,16 @@ async function assemble(
   declarations: Declarations,
   deps: NodeDeps,
 ): Promise<Node> {
-  const { settings, warnings } = resolved
   const { contract, machine, network } = deps
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
+  const supervised =
+    network === undefined && isSupervisedProcess()
+      ? await (await import('../processes/supervised-process.ts')).takePlace(resolved.settings)
+      : undefined
+  const { warnings } = resolved
+  const { settings } = supervised ?? resolved
+  if (supervised === undefined && machine === undefined) refuseLeftStorage(settings, 1)
   await loadSystems(declarations.definitions, settings)
   if (deps.machine === undefined) await loadStorage(settings)
   // On a modelled network many nodes share a process: what is measured of it says nothing about one of them.
@@ -183,6 +191,7 @@ async function assemble(
       machine,
       createMeters,
       contract,
+      supervised,
     }),
   )
 }

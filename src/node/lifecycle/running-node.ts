@@ -60,6 +60,7 @@ import { openDescriptors } from '../process/descriptors.ts'
 import { SOFTWARE_VERSION } from '../process/software-version.ts'
 import { ProgramStop, type StopOptions } from '../process/stop-on-signals.ts'
 import { supervisorOf } from '../process/supervisor.ts'
+import type { SupervisedProcess } from '../processes/supervised-process.ts'
 import { createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
@@ -97,6 +98,8 @@ export interface NodeInit extends Omit<HostDeps, 'nodeId' | 'tracer'> {
   /** Undefined: real sockets. */
   readonly network: Network | undefined
   readonly contract: Contract | undefined
+  /** Undefined: the node is not one of several processes of a machine. */
+  readonly supervised: SupervisedProcess | undefined
 }
 
 export class RunningNode implements Omit<Node, keyof NamedSystems> {
@@ -411,7 +414,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   async #startUp(): Promise<void> {
     const log = this.#env.log.scope('server')
     for (const warning of this.#init.warnings) log.warn(warning)
+    const { supervised } = this.#init
     try {
+      if (supervised !== undefined) await supervised.waitForTurn(this)
       await this.#listeners.claimPort()
       const tracing = this.#tracing.start()
       if (tracing !== undefined) await tracing
@@ -435,7 +440,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       // Before a neighbour sends routes that are believed by them.
       const restoringKeys = running.fabric.routing.restore()
       if (restoringKeys !== undefined) await restoringKeys
-      await this.#listeners.open((connection) => running.accept(connection))
+      if (supervised !== undefined) await supervised.join(running)
+      await this.#listeners.open((connection) => running.accept(connection, 'own'))
       await this.#startMonitoring(running)
       this.#startedMs = this.#env.clock.monotonic()
       this.#state = 'running'
@@ -453,7 +459,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const systems = this.#host.systems.start()
       if (systems !== undefined) await systems
       this.#client.start()
+      if (supervised !== undefined) await supervised.serve(this.#listeners)
     } catch (error) {
+      supervised?.failed(error)
       // Some end their work here already.
       this.#host.systems.drain()
       await this.#release()
@@ -524,6 +532,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { executor, systems } = this.#host
     const wasRunning = this.#state === 'running'
     const { drainSeconds } = this.settings
+    const { supervised } = this.#init
+    if (wasRunning && supervised !== undefined) await supervised.leave()
     const hasConsumers = this.#client.consumers.length > 0
     const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
     if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
@@ -549,8 +559,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     await drained(this.#env, executor)
     // While there are links to answer over.
     executor.close()
-    if (wasRunning) await this.#fabric?.fabric.leave()
+    supervised?.close()
+    const reason = supervised?.isReplaced === true ? 'maintenance' : 'graceful_shutdown'
+    if (wasRunning) await this.#fabric?.fabric.leave(reason)
     await this.#release()
+    supervised?.stopped()
     if (wasRunning) this.#env.log.scope('server').info(`node stopped id=${this.url}`)
   }
 

@@ -29,6 +29,8 @@ export interface ListenersDeps {
   readonly readSigned: AccessOptions['readSigned']
 }
 
+type ListenTarget = Pick<ListenOptions, 'protocol' | 'host' | 'port'>
+
 export class Listeners {
   readonly #deps: ListenersDeps
   readonly #listeners: Listener[] = []
@@ -39,6 +41,8 @@ export class Listeners {
   /** Undefined: the port was set, or none is claimed. */
   #claimedPort: number | undefined
   #certificate: OwnCertificate | undefined
+  /** Limits, access and TLS of an address. Set by {@link open}. */
+  #optionsOf: ((target: ListenTarget) => ListenOptions) | undefined
 
   constructor(deps: ListenersDeps) {
     this.#deps = deps
@@ -103,12 +107,22 @@ export class Listeners {
     const shared = connectionLimits(settings)
     const tls = { verify: settings.tlsRequireClientCert, ...files }
     const main = { protocol: mainProtocol(settings), host: settings.host, port: this.#port }
-    for (const target of [main, ...settings.listen.map(listenTarget)]) {
+    const optionsOf = (target: ListenTarget): ListenOptions => {
       const isSecure = target.protocol === 'wss' || target.protocol === 'tcps'
       const guard = isSecure ? { access: secure, tls } : { access: plain }
-      await this.#listen({ ...shared, ...target, ...guard }, accept)
+      return { ...shared, ...target, ...guard }
     }
+    this.#optionsOf = optionsOf
+    for (const target of [main, ...settings.listen.map(listenTarget)])
+      await this.#listen(optionsOf(target), accept)
     if (this.#claimedPort !== undefined) await this.#reportPort(this.#claimedPort)
+  }
+
+  /** Binds addresses together with the other processes of the machine, after {@link open}. @throws TransportError */
+  async share(urls: readonly string[], accept: (connection: Connection) => void): Promise<void> {
+    const optionsOf = this.#optionsOf as (target: ListenTarget) => ListenOptions
+    for (const url of urls)
+      await this.#listen({ ...optionsOf(listenTarget(url)), isShared: true }, accept)
   }
 
   /** Stops accepting, closes every connection, gives back the port. Safe after a failed {@link open}. */
@@ -210,7 +224,7 @@ export function tlsFiles({
 }
 
 /** An address of the `listen` setting, taken apart. */
-function listenTarget(url: string): Pick<ListenOptions, 'protocol' | 'host' | 'port'> {
+function listenTarget(url: string): ListenTarget {
   // URL knows host and port only of schemes it has heard of.
   const { protocol, hostname, port } = new URL(
     url.replace(/^(wss?|tcps?):/i, (scheme) => (scheme.endsWith('s:') ? 'https:' : 'http:')),

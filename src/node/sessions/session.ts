@@ -42,6 +42,7 @@ import {
   type Subscription,
 } from '../../wire/index.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
+import type { ClientCalls } from '../processes/calls/client-calls.ts'
 import type { Systems } from '../wiring/systems.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
 import type { AdmittedRequests } from './admitted-requests.ts'
@@ -93,6 +94,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connection: Connection
   readonly inFlight = new LinkedList<object>()
   readonly connectedAt: number
+  /** Takes the calls of a client, where the node is one of several processes of a machine. */
+  machineCalls: ClientCalls | undefined
   readonly #deps: SessionDeps
   #caller: Caller
   #peer: AcceptedPeer | undefined
@@ -168,6 +171,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   disconnect(reason: string): void {
     // The close takes a moment: until then, a request that waits could still get a message of a queue.
     this.#deps.fabric.requests.abandon(this)
+    this.machineCalls?.close()
     this.connection.close(CLOSE_POLICY_VIOLATION, reason)
   }
 
@@ -213,7 +217,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   #peerFrame(frame: Frame, text: string | undefined): void {
     if (this.#peer === undefined) {
       if (!PEER_ROLES.has(frame.role)) {
-        this.#systemFrame(frame, text)
+        if (!this.#machineFrame(frame)) this.#systemFrame(frame, text)
         return
       }
       this.#peer = this.#deps.fabric.acceptPeer(this.connection, this.#caller.viewerTenant !== null)
@@ -225,6 +229,16 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.#deps.records.counters.peer++
     const { link } = this.#peer
     if (link !== undefined && !this.#isNode) this.becomeNode(link.clusterId)
+  }
+
+  /** False: the frame is none between a client and a machine. */
+  #machineFrame(frame: Frame): boolean {
+    try {
+      return this.machineCalls?.serve(frame) === true
+    } catch (error) {
+      this.#refuse(frame.u, error)
+      return true
+    }
   }
 
   /** A frame for a system, or of an unknown type. */
@@ -241,7 +255,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         caller: this.#caller,
         source: this,
         text,
-        answer: (answer) => this.#answer(idOf(frame.u), answer),
+        answer: (answer) => this.answer(idOf(frame.u), answer),
       })
     } catch (error) {
       this.#refuse(frame.u, error)
@@ -259,6 +273,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     const inFlight = this.inFlight.size
     const nodeId = this.#peer?.link?.nodeId
     fabric.requests.abandon(this)
+    this.machineCalls?.close()
     this.#peer?.closed(info)
     records.closed(this, this.#closeError ?? info.error, nodeId)
     if (records.log.debugOn) {
@@ -323,10 +338,13 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       log.debug(
         `request started u=${request.u} from=${this.label} commands=${request.cmds.map(({ fun }) => fun).join(',')}`,
       )
-    fabric.requests.execute(request, this, (answer) => this.#answer(request.u, answer))
+    if (this.machineCalls === undefined || this.#isNode)
+      fabric.requests.execute(request, this, (answer) => this.answer(request.u, answer))
+    else this.machineCalls.call(request, frame, text)
   }
 
-  #answer(u: string, text: string): void {
+  /** Sends the answer to a request, or an error if it is too large. */
+  answer(u: string, text: string): void {
     const { log } = this.#deps.records
     if (log.debugOn) log.debug(`request answered u=${u} to=${this.label} characters=${text.length}`)
     try {

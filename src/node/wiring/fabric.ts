@@ -36,7 +36,7 @@ import {
 } from '../../fabric/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { Connection, Network } from '../../transport/index.ts'
-import type { GossipMessage, SyncMessage } from '../../wire/index.ts'
+import type { GoodbyeReason, GossipMessage, SyncMessage } from '../../wire/index.ts'
 import { hubFrame } from '../../wire/index.ts'
 import { routeKeyStore } from '../persistence/running-persistence.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
@@ -243,14 +243,14 @@ export class Fabric {
   }
 
   /** Says goodbye, takes back what was announced, and closes every link. */
-  async leave(): Promise<void> {
+  async leave(reason: GoodbyeReason = 'graceful_shutdown'): Promise<void> {
     const { timers } = this.#host.env
     this.dialing.stop()
     this.hubs?.stop()
     // First, over links still open: the own incarnation is the highest there is, and from now on this node neither refutes nor suspects.
     this.membership.stop()
     this.routing.stop(true)
-    const goodbye = this.peers.goodbye('graceful_shutdown')
+    const goodbye = this.peers.goodbye(reason)
     // In the same turn: a peer that gets the goodbye closes the link.
     this.announcer.depart()
     const { dialed, linked } = await goodbye

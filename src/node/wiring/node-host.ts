@@ -20,6 +20,7 @@ import { createNotFoundReasons } from '../placement/not-found-reasons.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
 import { presenceSystem } from '../presence/system.ts'
 import type { Machine } from '../process/machine.ts'
+import { machineViews } from '../processes/machine-view.ts'
 import { InProcessSubscriber, subscribeInProcess } from '../sessions/in-process-subscriptions.ts'
 import { Publications } from '../sessions/publications.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
@@ -232,11 +233,13 @@ export class NodeHost {
 
   #createSystems(): Systems {
     const { env, exchange, publications, settings, visibility } = this
+    const machine = machineViews.get(settings)
     return new Systems(this.declarations.definitions, {
       env,
       settings,
       storage: () => this.storage.open(),
       coordination: () => this.systems.of(namedSystems.coordination).api,
+      claimOnMachine: machine && ((key, dueMs) => machine.claim(key, dueMs)),
       ledger: () => this.systems.of(namedSystems.ledger).api,
       nodeId: this.nodeId,
       exchange,

@@ -25,6 +25,7 @@ import { SilentLinks } from '../diagnosis/silent-links.ts'
 import { nodeProblem } from '../placement/node-problem.ts'
 import { RemoteCalls } from '../placement/remote-calls.ts'
 import { RemovedFunctions } from '../placement/removed-functions.ts'
+import type { MachineCalls } from '../processes/calls/machine-calls.ts'
 import { AdmittedRequests } from '../sessions/admitted-requests.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
 import { CLIENT_ROLES, DialedSessions } from '../sessions/dialed-sessions.ts'
@@ -61,6 +62,8 @@ export class RunningFabric {
   readonly census: ReturnType<typeof createFabricCensus>
   readonly stalls: StallWatch
   readonly slowConsumers: SlowConsumerWatch
+  /** Set before anything listens, where the node is one of several processes of a machine. */
+  machineCalls: MachineCalls | undefined
   readonly #requests: AdmittedRequests
   readonly #sharedBacklog: SharedBacklog
   /** For all sessions. */
@@ -123,10 +126,11 @@ export class RunningFabric {
     this.census = createFabricCensus(env, nodeId, fabric)
   }
 
-  /** Serves a connection that was accepted. */
-  accept(connection: Connection): void {
+  /** Serves a connection that was accepted. @param port whether other processes of the machine listen on it too, if there are any */
+  accept(connection: Connection, port: 'own' | 'shared' = 'shared'): void {
     const { executor, sessionRecords, sessions, settings } = this.host
     const session = new Session(connection, settings.clusterId, this.#sessionDeps)
+    session.machineCalls = this.machineCalls?.accept(session, port === 'shared')
     sessions.add(session)
     if (connection.identity.role === 'node') connection.receiveUpTo?.(settings.peerMessageBytesMax)
     connection.attach(session)

@@ -15,6 +15,8 @@ const WORDS: Readonly<Record<string, string>> = {
   node_restarting: 'restarts again and again',
   peer_refused: 'others refuse it',
   peer_vanished: 'gone',
+  process_failing: 'keeps failing',
+  reload_failed: 'its last reload stopped',
   seed_unreachable: 'can not reach its peers',
   slow_consumer: 'a reader does not keep up',
   storage_damaged: 'its storage is damaged',

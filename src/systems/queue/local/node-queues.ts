@@ -75,7 +75,7 @@ export interface QueueWay {
 
 /** @param way undefined before the start */
 export function createNodeQueues(
-  { coordination, env, exchange, nodeId, settings, storage }: SystemHost,
+  { claimOnMachine, coordination, env, exchange, nodeId, settings, storage }: SystemHost,
   observer: QueueObserver | undefined,
   way: () => QueueWay | undefined,
   seen: Pick<NodeQueues, 'asked' | 'faultsOf'>,
@@ -90,7 +90,7 @@ export function createNodeQueues(
   const own =
     settings.persistenceConfig?.mode === 'postgres'
       ? createSharedQueues({ ...deps, nodeId, storage: shared }, preset)
-      : createQueues({ ...deps, coordination, storage: kept }, preset)
+      : createQueues({ ...deps, claimOnMachine, coordination, storage: kept }, preset)
 
   function shared(): SharedStorage {
     return storage() as SharedStorage

@@ -2,9 +2,11 @@
  * The queues of a node, by name: made, looked up, counted and ended here. Sending to a name that is not there makes a queue if the
  * configuration says so, and nothing else ever does.
  */
+
 import { type Coordination, type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
 import type { Exchange } from '../../../pubsub/index.ts'
 import type { Storage, StoredQueue } from '../../../storage/index.ts'
+import type { SystemHost } from '../../../system/index.ts'
 import {
   encodeJson,
   MpregError,
@@ -53,6 +55,8 @@ class QueueNameError extends MpregError {
 export interface QueuesDeps {
   /** Where there is a group, one node enqueues each recurring message that several have. */
   readonly coordination?: () => Coordination | undefined
+  /** The same among the processes of a machine. */
+  readonly claimOnMachine?: SystemHost['claimOnMachine']
   readonly env: Env
   readonly exchange: Pick<Exchange, 'subscribe' | 'unsubscribe'>
   /** Named in answers to senders; default: it is not. */
@@ -360,8 +364,21 @@ export class LocalQueues {
     return this.#schedules.remove(name, schedule)
   }
 
-  /** Where nodes have a coordination group, one of those with the same schedule sends the message. */
+  /** Of the processes of a machine that have the same schedule, one sends the message. */
   #sendScheduled(
+    ...due: Parameters<SchedulesDeps['send']>
+  ): QueueSendResult | Promise<QueueSendResult> {
+    const { claimOnMachine, env } = this.#deps
+    if (claimOnMachine === undefined) return this.#sendInGroup(...due)
+    const [name, { dueMs, name: schedule }] = due
+    const key = JSON.stringify([name, schedule])
+    return claimOnMachine(key, dueMs).then((isGranted) =>
+      isGranted ? this.#sendInGroup(...due) : sendResult(env.clock, key, null),
+    )
+  }
+
+  /** Where nodes have a coordination group, one of those with the same schedule sends the message. */
+  #sendInGroup(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
   ): QueueSendResult | Promise<QueueSendResult> {
     const coordination = this.#deps.coordination?.()

@@ -86,6 +86,7 @@ const crashing = rule({
     `links:${node}`,
     ...causesOfLoss(exam, node),
   ],
+  effects: ({ node }) => [`process:${node}`],
 })
 
 /** It may be down at the moment: a node that is stopped this often is not one that has left. */

@@ -1,0 +1,45 @@
+/** `mpreg run`, and `--processes` of `mpreg server start`: a process a core, under a supervisor. */
+import { statSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { resolve } from 'node:path'
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { loadSupervisor, ProcessesError, type SuperviseOptions } from '../node/index.ts'
+import { CommandFailure, UsageError } from './output/outcome.ts'
+
+const PROCESSES_MAX = 256
+
+export function processesOption(): Option {
+  return new Option(
+    '--processes <number>',
+    'Run so many processes behind one port, each a node; max: one for each core. SIGHUP replaces them one by one.',
+  ).argParser(processCount)
+}
+
+export function declareRunCommand(run: Command): void {
+  run
+    .argument('<program>', 'file that creates and starts a node')
+    .argument('[arguments...]', 'for the program; put -- before options')
+    .addOption(processesOption().default(processCount('max'), 'max'))
+    .action((file: string, args: string[], { processes }: { readonly processes: number }) => {
+      if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
+        throw new UsageError(`Program '${file}' does not exist.`)
+      // Links are followed at each start, so that a reload finds a new release behind one.
+      return runProcesses({ program: resolve(file), args, count: processes })
+    })
+}
+
+export async function runProcesses(options: SuperviseOptions): Promise<void> {
+  const { supervise } = await loadSupervisor()
+  try {
+    await supervise(options)
+  } catch (error) {
+    if (!(error instanceof ProcessesError)) throw error
+    throw new CommandFailure([`Error: ${error.message}`], { cause: error })
+  }
+}
+
+function processCount(text: string): number {
+  if (text === 'max') return Math.min(availableParallelism(), PROCESSES_MAX)
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= PROCESSES_MAX) return Number(text)
+  throw new InvalidArgumentError(`Expected max, or a number from 1 to ${PROCESSES_MAX}.`)
+}

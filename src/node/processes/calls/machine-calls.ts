@@ -1,0 +1,205 @@
+/**
+ * The calls of clients at one process of a machine. They spread over the cores (call-scheduler.ts), and outlive a process that has not begun them
+ * (journal.ts).
+ *
+ * They go to other processes over local sockets, not over the links of the fabric: a call arrives there as the client sent it, with its caller,
+ * and its answer goes back unread.
+ */
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:net'
+import { errorLine } from '../../../wire/index.ts'
+import type { NodeHost } from '../../wiring/node-host.ts'
+import { filesOf } from '../machine-files.ts'
+import type { Assignment } from '../messages.ts'
+import type { SupervisorChannel } from '../supervisor-channel.ts'
+import { CallCosts } from './call-costs.ts'
+import { CallScheduler } from './call-scheduler.ts'
+import { type CallingSession, ClientCalls, type ClientCallsDeps } from './client-calls.ts'
+import { IncomingLink } from './incoming-link.ts'
+import { CallJournal, readJournal } from './journal.ts'
+import type { CallCounts, Outcome } from './machine-call.ts'
+import { OutgoingLink } from './outgoing-link.ts'
+
+type Settle = (outcome: Outcome) => void
+
+/** How long a repeated call waits for the report that its process has ended. If none comes, only its connection broke. */
+const END_REPORTED_MS = 5_000
+/** The share of the time for draining after which clients move although they have long calls. */
+const PATIENCE = 1 / 3
+
+export class MachineCalls {
+  readonly #host: NodeHost
+  readonly #assignment: Assignment
+  readonly #channel: Pick<SupervisorChannel, 'observe' | 'report' | 'running'>
+  readonly #journal: CallJournal
+  readonly #scheduler: CallScheduler
+  readonly #server: Server
+  readonly #clients = new Set<ClientCalls>()
+  readonly #clientDeps: ClientCallsDeps
+  /** Both by the id of the other process. */
+  readonly #outgoing = new Map<number, OutgoingLink>()
+  readonly #incoming = new Map<number, IncomingLink>()
+  /** The journal that was read last: the clients of a process come together. */
+  #read: { readonly id: number; readonly fateOf: ReturnType<typeof readJournal> } | undefined
+  /** Monotonic. Undefined: the process is not leaving. */
+  #urgentFromMs: number | undefined
+  #stopObserving: (() => void) | undefined
+
+  constructor(
+    host: NodeHost,
+    assignment: Assignment,
+    channel: Pick<SupervisorChannel, 'observe' | 'report' | 'running'>,
+  ) {
+    const { declarations, drain, env, executor, settings } = host
+    this.#host = host
+    this.#assignment = assignment
+    this.#channel = channel
+    const journal = new CallJournal(filesOf(assignment.directory, assignment.id), (error) =>
+      env.log
+        .scope('server')
+        .warn(`calls that wait in this process fail if it dies: no journal: ${errorLine(error)}`),
+    )
+    this.#journal = journal
+    const scheduler = new CallScheduler({
+      executor,
+      journal,
+      costs: new CallCosts((fun) => this.#mayMove(fun)),
+      links: this.#outgoing,
+      isInService: () => !drain.isOn && !executor.isStopping && this.#urgentFromMs === undefined,
+    })
+    this.#scheduler = scheduler
+    this.#clientDeps = {
+      processId: assignment.id,
+      journal,
+      scheduler,
+      requestsMax: settings.rpcRequestsPerConnectionMax,
+      isWaiting: (fun) => declarations.waitingFunctions.has(fun),
+      urls: () => channel.report.processes.flatMap(({ url }) => url ?? []),
+      inquire: (ticket, seq, settle) => this.#inquire(ticket, seq, settle),
+      closed: (calls) => this.#onClientClosed(calls),
+    }
+    const linkDeps = {
+      executor,
+      journal,
+      scheduler,
+      introduced: (id: number, link: IncomingLink) => void this.#incoming.set(id, link),
+      collect: (id: number, number: number, settle: Settle) => this.#collect(id, number, settle),
+    }
+    this.#server = createServer((socket) => new IncomingLink(socket, linkDeps))
+  }
+
+  get counts(): Readonly<CallCounts> {
+    return this.#scheduler.counts
+  }
+
+  async open(): Promise<void> {
+    const { directory, id } = this.#assignment
+    this.#server.listen({ path: filesOf(directory, id).socket, exclusive: true })
+    await once(this.#server, 'listening')
+    this.#stopObserving = this.#channel.observe(() => this.#updateLinks())
+    this.#updateLinks()
+  }
+
+  /** @param isShared whether the connection came by a port that the processes share */
+  accept(session: CallingSession, isShared: boolean): ClientCalls {
+    const calls = new ClientCalls(session, isShared, this.#clientDeps)
+    this.#clients.add(calls)
+    return calls
+  }
+
+  /** From now on, calls stay in the process that has them. */
+  leave(drainMs: number): void {
+    this.#urgentFromMs = this.#host.env.clock.monotonic() + drainMs * PATIENCE
+  }
+
+  /** One step for each client of the shared ports. True: all have gone, and no call waits for a core. */
+  moveClients(): boolean {
+    const nowMs = this.#host.env.clock.monotonic()
+    const moving = [...this.#clients].filter(({ isPeer, isShared }) => isShared && !isPeer)
+    for (const calls of moving) calls.move(nowMs, nowMs >= (this.#urgentFromMs ?? nowMs))
+    return moving.length === 0 && this.#scheduler.isIdle
+  }
+
+  /** Whether all calls have their answers, besides those that only wait for something to come. */
+  isIdle(): boolean {
+    const { isWaiting } = this.#clientDeps
+    return (
+      this.#scheduler.isIdle &&
+      [...this.#outgoing.values()].every((link) => link.isIdle) &&
+      this.#host.executor.requests().every(({ cmds }) => cmds.every(({ fun }) => isWaiting(fun)))
+    )
+  }
+
+  /** Every call gets an answer: a client takes one without an answer from a node that stops for not begun. */
+  close(): void {
+    this.#stopObserving?.()
+    this.#server.close()
+    for (const link of this.#incoming.values()) link.close()
+    for (const link of this.#outgoing.values()) link.close()
+    this.#scheduler.flush()
+    this.#journal.close()
+  }
+
+  #mayMove(fun: string): boolean {
+    const { declarations, registry } = this.#host
+    if (declarations.builtins.isBuiltin(fun)) return false
+    return registry.list().some(({ name, scope }) => name === fun && scope !== 'local')
+  }
+
+  #updateLinks(): void {
+    const { directory, id: ownId } = this.#assignment
+    const { ended, processes } = this.#channel.report
+    for (const [id, link] of this.#outgoing) if (link.isClosed) this.#outgoing.delete(id)
+    for (const { id } of this.#channel.running(ownId)) {
+      if (id === null || this.#outgoing.has(id)) continue
+      const link = new OutgoingLink(ownId, id, filesOf(directory, id), this.#scheduler.wake)
+      this.#outgoing.set(id, link)
+    }
+    // Clients come for their answers within seconds, so those of one process for each place are enough.
+    const kept = ended.slice(-processes.length)
+    for (const [id, link] of this.#incoming)
+      if (link.isClosed && ended.includes(id) && !kept.includes(id)) this.#incoming.delete(id)
+  }
+
+  #onClientClosed(calls: ClientCalls): void {
+    this.#clients.delete(calls)
+    for (const link of this.#outgoing.values()) link.abandon(calls)
+  }
+
+  /** A process that lives may still begin the call, so its journal proves nothing before its end. */
+  #inquire(ticket: string, seq: number, settle: Settle): void {
+    const id = Number.parseInt(ticket, 10)
+    const hasEnded = (): boolean => this.#channel.report.ended.includes(id)
+    const decide = (): void => {
+      cancel()
+      stopObserving()
+      if (hasEnded()) this.#lookUp(id, ticket, seq, settle)
+      else settle('maybe_begun')
+    }
+    const cancel = this.#host.env.timers.after(END_REPORTED_MS, decide)
+    const stopObserving = this.#channel.observe(() => {
+      if (hasEnded()) decide()
+    })
+    if (hasEnded() || id === this.#assignment.id) decide()
+  }
+
+  #lookUp(id: number, ticket: string, seq: number, settle: Settle): void {
+    if (this.#read?.id !== id)
+      this.#read = { id, fateOf: readJournal(filesOf(this.#assignment.directory, id)) }
+    const fate = this.#read.fateOf(ticket, seq)
+    if (typeof fate === 'string') {
+      settle(fate)
+      return
+    }
+    const link = this.#outgoing.get(fate.processId)
+    if (fate.processId === this.#assignment.id) this.#collect(id, fate.number, settle)
+    else if (link === undefined || link.isClosed) settle('maybe_begun')
+    else link.collect(id, fate.number, settle)
+  }
+
+  #collect(from: number, number: number, settle: Settle): void {
+    const link = this.#incoming.get(from)
+    if (link === undefined) settle('maybe_begun')
+    else link.collect(number, settle)
+  }
+}

@@ -1,0 +1,145 @@
+/** The link over which this process hands calls to one other process. */
+import { connect } from 'node:net'
+import type { ProcessFiles } from '../machine-files.ts'
+import { type Handover, readJournal } from './journal.ts'
+import { FROM_RUNNER, LineSocket, TO_RUNNER } from './line-socket.ts'
+import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
+
+interface Asked {
+  /** Undefined: the call is one of a process that has ended. */
+  readonly call: MachineCall | undefined
+  /** Its share of the backlog, until it has begun. */
+  costMs: number
+  settle(outcome: Outcome): void
+}
+
+/** How long a process that has returned a call gets no further one. */
+const PAUSE_MS = 1_000
+
+export class OutgoingLink {
+  readonly processId: number
+  readonly #files: ProcessFiles
+  readonly #ticket: string
+  readonly #socket: LineSocket
+  readonly #asked = new Map<number, Asked>()
+  #state: 'opening' | 'open' | 'closed' = 'opening'
+  #lastNumber = 0
+  #backlogMs = 0
+  #pausedUntilMs = 0
+
+  /** @param onRoom called when the other process can take more */
+  constructor(ownId: number, processId: number, files: ProcessFiles, onRoom: () => void) {
+    this.processId = processId
+    this.#files = files
+    this.#ticket = newTicket(processId)
+    this.#socket = new LineSocket(connect(files.socket), {
+      line: (kind, number, text) => {
+        this.#receive(kind, number, text)
+        onRoom()
+      },
+      closed: () => this.#closed(),
+    })
+    this.#socket.send(TO_RUNNER.hello, ownId, this.#ticket)
+  }
+
+  /** The expected processor time of the calls that wait or run there. */
+  get backlogMs(): number {
+    return this.#backlogMs
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed'
+  }
+
+  get isIdle(): boolean {
+    return this.#asked.size === 0
+  }
+
+  /** What the next call will be known by. */
+  get nextHandover(): Handover {
+    return { processId: this.processId, number: this.#lastNumber + 1 }
+  }
+
+  takesCalls(nowMs: number): boolean {
+    return this.#state === 'open' && nowMs >= this.#pausedUntilMs
+  }
+
+  hand(call: MachineCall, settle: Asked['settle']): void {
+    const { costMs, source, text } = call
+    this.#asked.set(++this.#lastNumber, { call, costMs, settle })
+    this.#backlogMs += costMs
+    this.#socket.send(TO_RUNNER.call, this.#lastNumber, `${JSON.stringify(source.caller)}\t${text}`)
+  }
+
+  /** Asks for a call that a process has handed over before it ended. */
+  collect(from: number, number: number, settle: Asked['settle']): void {
+    this.#asked.set(++this.#lastNumber, { call: undefined, costMs: 0, settle })
+    this.#socket.send(TO_RUNNER.collect, this.#lastNumber, `${from} ${number}`)
+  }
+
+  /** Aborts the calls of a client that has gone. */
+  abandon(origin: CallOrigin): void {
+    for (const [number, { call }] of this.#asked) {
+      if (call?.origin !== origin) continue
+      this.#socket.send(TO_RUNNER.abandon, number)
+      this.#settle(number, 'not_begun')
+    }
+  }
+
+  flush(): void {
+    this.#socket.flush()
+  }
+
+  close(): void {
+    this.#state = 'closed'
+    for (const number of this.#asked.keys()) this.#settle(number, 'maybe_begun')
+    this.#socket.close()
+  }
+
+  #receive(kind: string, number: number, text: string): void {
+    switch (kind) {
+      case FROM_RUNNER.welcome:
+        if (this.#state === 'opening') this.#state = 'open'
+        break
+      case FROM_RUNNER.begun:
+        this.#release(this.#asked.get(number))
+        break
+      case FROM_RUNNER.answer:
+        this.#settle(number, { answer: text })
+        break
+      case FROM_RUNNER.returned:
+        if (this.#asked.get(number)?.call !== undefined)
+          this.#pausedUntilMs = performance.now() + PAUSE_MS
+        this.#settle(number, 'not_begun')
+        break
+      default:
+        this.#settle(number, 'maybe_begun')
+    }
+  }
+
+  #release(asked: Asked | undefined): void {
+    if (asked === undefined) return
+    this.#backlogMs -= asked.costMs
+    asked.costMs = 0
+  }
+
+  #settle(number: number, outcome: Outcome): void {
+    const asked = this.#asked.get(number)
+    this.#release(asked)
+    this.#asked.delete(number)
+    // Rounding errors must not add up.
+    if (this.#asked.size === 0) this.#backlogMs = 0
+    asked?.settle(outcome)
+  }
+
+  /** The other process begins no more calls of this link. Its journal says which it has begun. */
+  #closed(): void {
+    this.#state = 'closed'
+    if (this.#asked.size === 0) return
+    const fateOf = readJournal(this.#files)
+    for (const [number, { call }] of this.#asked) {
+      const isNew = call !== undefined && fateOf(this.#ticket, number) === 'not_begun'
+      this.#settle(number, isNew ? 'not_begun' : 'maybe_begun')
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/** The doctor's rules for machines: a process that keeps failing, and a reload that was given up. */
+import {
+  doctorOf,
+  type Examination,
+  type FactsOf,
+  factsOf,
+  rule,
+  subjects,
+} from '../../telemetry/index.ts'
+import type { MachineView } from './machine-view.ts'
+import type { ProcessReport } from './messages.ts'
+
+const { listOf, number, optional, orNull, record, text, time } = factsOf
+
+const facts = record({
+  /** As the supervisor reports it to each of its processes. */
+  machine: optional(
+    record({
+      url: text,
+      failing: listOf(record({ number, node: text, failures: number, reason: text, at: time })),
+      reload_failure: orNull(record({ reason: text, at: time })),
+    }),
+  ),
+})
+type MachineFacts = FactsOf<typeof facts>
+
+/** Failures in a row, each soon after the start. One or two may be a kill. */
+const FAILURES = 3
+const COMMAND = 'mpreg node processes'
+
+export function isFailing({ failuresInRow }: ProcessReport): boolean {
+  return failuresInRow >= FAILURES
+}
+
+export function machineFacts({ report, sharedUrl }: MachineView): MachineFacts {
+  const failing = report.processes
+    .filter(isFailing)
+    .flatMap(({ failuresInRow: failures, lastFailure, number, url }) =>
+      lastFailure === null ? [] : { number, node: url ?? sharedUrl, failures, ...lastFailure },
+    )
+  return { machine: { url: sharedUrl, failing, reload_failure: report.reloadFailure } }
+}
+
+/** Each machine once, with the node that reports it. */
+function machinesIn({ nodes }: Examination<MachineFacts>) {
+  const all = nodes.flatMap(({ machine, node_id: by }) => (machine ? { ...machine, by } : []))
+  return [...new Map(all.map((machine) => [machine.url, machine])).values()]
+}
+
+const processFailing = rule({
+  code: 'process_failing',
+  find: (exam: Examination<MachineFacts>) =>
+    machinesIn(exam).flatMap(({ by, failing, url }) => failing.map((one) => ({ ...one, by, url }))),
+  severity: 'warning',
+  summary: ({ number, reason, url }) =>
+    `Process ${number} of the machine ${url} keeps failing. It last ended with ${reason}.`,
+  evidence: ({ by, failures }) => [`${by}: its supervisor counts ${failures} failures in a row`],
+  remedy:
+    'Read the output of the supervisor, which has that of the process. The supervisor tries again within 30 s, and at once on SIGHUP.',
+  command: COMMAND,
+  many: 'processes keep failing',
+  causes: ({ node }) => [`process:${node}`, `restarting:${node}`, `peer:${node}`, `links:${node}`],
+})
+
+const reloadFailed = rule({
+  code: 'reload_failed',
+  find: (exam: Examination<MachineFacts>) =>
+    machinesIn(exam).flatMap(({ by, reload_failure: failure, url }) =>
+      failure === null ? [] : { ...failure, node: by, url },
+    ),
+  severity: 'warning',
+  subject: ({ url }) => url,
+  subjects: ({ node }) => [subjects.node(node)],
+  summary: ({ reason, url }) =>
+    `The last reload of the machine ${url} stopped, and its old processes still serve: ${reason}.`,
+  evidence: ({ node, reason }) => [`${node}: its supervisor reports that ${reason}`],
+  remedy:
+    'Correct the program or its settings, and send SIGHUP again. Until then, a process that fails can not start again.',
+  command: COMMAND,
+  since: ({ at }) => at,
+  many: 'reloads have stopped',
+})
+
+export const machineDoctor = doctorOf<MachineFacts>(facts, [processFailing, reloadFailed])

@@ -1,0 +1,121 @@
+/** One set of settings, turned into those of each process of a machine. */
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { hostForUrl, isSameNodeUrl } from '../../base/index.ts'
+import { type Settings, snakeCase } from '../../settings/index.ts'
+import { isWildcardHost } from '../../transport/index.ts'
+import { givenName } from '../management/nodes/node-name.ts'
+import { storageDirectory } from '../persistence/storage-directory.ts'
+import { isCredentialRequired } from '../sessions/admitted-peers.ts'
+import { mainProtocol } from '../sessions/listeners.ts'
+import { ProcessesError } from './errors.ts'
+import type { Assignment } from './messages.ts'
+
+export interface ProcessSettings {
+  readonly settings: Settings
+  /** What all processes listen on: `port` first, then `listen`. */
+  readonly sharedUrls: readonly [string, ...string[]]
+}
+
+/** Lists whose nodes must be the same process each time they are dialed. */
+const MEMBER_LISTS = ['coordinationMembers', 'raftMembers', 'cacheMembers', 'fabricHubs'] as const
+const PORT = /:(\d+)(?=\/|$)/
+
+/**
+ * The first process keeps the name and the storage, so it goes on where a single process stopped.
+ * @param running numbers of the processes that are up
+ * @throws ProcessesError for settings that several processes can not share
+ */
+export function processSettings(
+  given: Settings,
+  { number, ports }: Pick<Assignment, 'number' | 'ports'>,
+  running: readonly number[],
+): ProcessSettings {
+  const at = (host: string): string => `${mainProtocol(given)}://${host}:${ports.shared}`
+  const sharedUrl = at(hostForUrl(given.host))
+  const isWildcard = isWildcardHost(given.host)
+  const publicUrl = isWildcard ? (given.advertisedUrls[0] ?? at(hostname())) : sharedUrl
+  // A certificate is for the public name.
+  const dialedUrl = isWildcard && !given.tlsOnly ? at(loopbackOf(given.host)) : publicUrl
+  const sharedNames = [sharedUrl, publicUrl, dialedUrl, ...given.advertisedUrls]
+  const isShared = (url: string): boolean => sharedNames.some((name) => isSameNodeUrl(name, url))
+  const ownPort = (of: number): number => ports.own[of - 1] as number
+  const ownUrl = (url: string, of: number): string =>
+    withPort(url, portOf(url) === ports.shared ? ownPort(of) : portOf(url) + of)
+  checkAdvertised(given, ports.shared)
+  checkCredentials(given)
+  for (const list of MEMBER_LISTS) {
+    const member = given[list].find(isShared)
+    if (member === undefined) continue
+    throw new ProcessesError(
+      `${snakeCase(list)} names ${member}, which all processes of this machine share. Name the first process instead, on all nodes: ${ownUrl(member, 1)}`,
+    )
+  }
+  // Lower numbers also while they are down: processes that start together must find each other.
+  const siblings = ports.own
+    .map((_, index) => index + 1)
+    .filter((other) => other < number || (other > number && running.includes(other)))
+    .map((other) => ownUrl(dialedUrl, other))
+  const isAdvertised = (url: string): boolean =>
+    given.advertisedUrls.some((advertised) => portOf(advertised) === portOf(url))
+  const settings: Settings = {
+    ...given,
+    ...identityOf(given, number),
+    port: ownPort(number),
+    monitoringPort: ports.monitoring[number - 1] as number,
+    listen: given.listen.filter(isAdvertised).map((url) => ownUrl(url, number)),
+    advertisedUrls: given.advertisedUrls.map((url) => ownUrl(url, number)),
+    peers: [...given.peers.filter((url) => !isShared(url)), ...siblings],
+    dnsGatewayEnabled: given.dnsGatewayEnabled && number === 1,
+    supervised: given.supervised ?? true,
+  }
+  return { settings, sharedUrls: [sharedUrl, ...given.listen] }
+}
+
+function identityOf(given: Settings, number: number): Pick<Settings, 'name' | 'persistenceConfig'> {
+  const { name, persistenceConfig: config } = given
+  if (number === 1) return { name, persistenceConfig: config }
+  // A node without a name goes by its address, except in PostgreSQL.
+  const isNamed = givenName(name) !== '' || config?.mode === 'postgres'
+  const dataDir = join(storageDirectory(given), `process-${number}`)
+  return {
+    name: isNamed ? `${name}.${number}` : name,
+    persistenceConfig: config?.mode === 'sqlite' ? { ...config, dataDir } : config,
+  }
+}
+
+/** Each process advertises a port of its own, which it can derive only from one that it listens on. */
+function checkAdvertised({ advertisedUrls, listen }: Settings, sharedPort: number): void {
+  const listened = [sharedPort, ...listen.map(portOf)]
+  const foreign = advertisedUrls.find((url) => portOf(url) === 0 || !listened.includes(portOf(url)))
+  if (foreign === undefined) return
+  throw new ProcessesError(
+    `advertised_urls names ${foreign}, but the node does not listen on that port, so its processes can not derive their own. Advertise the port of 'port' or 'listen', and open the ports after it, one for each process`,
+  )
+}
+
+function checkCredentials(given: Settings): void {
+  if (!isCredentialRequired(given)) return
+  const { apiKeys, authTokenFile, authTokens, peerApiKeys, peerAuthTokens } = given
+  const ofNodes = [peerAuthTokens, peerApiKeys].flatMap(Object.values)
+  const accepted = ofNodes.length > 0 ? ofNodes : [authTokens, apiKeys].flatMap(Object.values)
+  const mayBeInFile = ofNodes.length === 0 && authTokenFile !== null
+  const shown = [given.peerAuthToken, given.peerApiKey].filter((secret) => secret !== null)
+  if (shown.some((secret) => mayBeInFile || accepted.includes(secret))) return
+  throw new ProcessesError(
+    'The processes link with each other as nodes, and this node shows no credential that it accepts itself. Put a secret into peer_auth_tokens, and set peer_auth_token to it',
+  )
+}
+
+function loopbackOf(wildcard: string): string {
+  return wildcard.includes(':') ? '[::1]' : '127.0.0.1'
+}
+
+/** 0: the URL has none. */
+function portOf(url: string): number {
+  return Number(PORT.exec(url)?.[1] ?? 0)
+}
+
+function withPort(url: string, port: number): string {
+  return url.replace(PORT, `:${port}`)
+}

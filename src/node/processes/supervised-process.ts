@@ -1,0 +1,260 @@
+/**
+ * What a node does as one process of a machine: it takes its place, waits for its turn, serves the shared ports, and leaves them to the others
+ * before it ends. The first node of a supervised program is that node.
+ */
+import cluster from 'node:cluster'
+import { rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Settings } from '../../settings/index.ts'
+import { leaveService } from '../lifecycle/graceful-stop.ts'
+import { type Listeners, mainProtocol } from '../sessions/listeners.ts'
+import type { RunningFabric } from '../wiring/running-fabric.ts'
+import type { CallCounts } from './calls/machine-call.ts'
+import { MachineCalls } from './calls/machine-calls.ts'
+import { refuseLeftStorage } from './left-storage.ts'
+import { type MachineView, machineViews } from './machine-view.ts'
+import type { Assignment, MachineReport } from './messages.ts'
+import { type ProcessSettings, processSettings } from './process-settings.ts'
+import { SharedServers } from './shared-servers.ts'
+import { SupervisorChannel } from './supervisor-channel.ts'
+
+interface StoppableNode {
+  readonly url: string
+  readonly monitoringUrl: string | null
+  stop(): Promise<void>
+}
+
+/** In place of a `drain_seconds` of 0. */
+const DRAIN_SECONDS = 30
+/** How long a process waits for its links to the others, before it serves without them. */
+const LINKING_MS = 10_000
+/** A signal to the whole process group reaches the supervisor too. Its report of that comes within this time. */
+const SIGNAL_MS = 50
+/** Clients that connect for a single request finish within this time. */
+const NOTICE_MS = 500
+/** How long the servers of the program may keep requests, before the program gets its signal. Some, such as event streams, never end. */
+const REQUESTS_MS = 3_000
+/** What the program may take to end after its node has stopped. */
+const PROGRAM_ENDS_MS = 10_000
+/** A member of a coordination group agrees with other machines too, so it gets this lead when a schedule is due. */
+const MEMBER_LEAD_MS = 2_000
+const LOOK_MS = 10
+
+let isTaken = false
+
+/** Undefined for the second node of a program: it runs as any other. @throws ProcessesError */
+export async function takePlace(given: Settings): Promise<SupervisedProcess | undefined> {
+  if (isTaken) return undefined
+  isTaken = true
+  const supervised = new SupervisedProcess(given.drainSeconds || DRAIN_SECONDS)
+  await supervised.assign(given)
+  machineViews.set(supervised.settings, supervised)
+  return supervised
+}
+
+export class SupervisedProcess implements MachineView {
+  readonly #drainMs: number
+  readonly #channel = new SupervisorChannel(() => void this.#end())
+  readonly #servers = new SharedServers()
+  /** Both are set by {@link assign}. */
+  #assignment!: Assignment
+  #own!: ProcessSettings
+  /** Undefined until the node starts. */
+  #node: StoppableNode | undefined
+  #running: RunningFabric | undefined
+  #calls: MachineCalls | undefined
+  #leaving: Promise<void> | undefined
+  /** The settings left the port open. */
+  #isPortFree = false
+  #isEnding = false
+  /** Whether the program has had its signal, and listens to it. A second one would end it at once. */
+  #signal: 'none' | 'handled' | 'unhandled' = 'none'
+  readonly #stopped = Promise.withResolvers<void>()
+  #isReplaced = false
+
+  constructor(drainSeconds: number) {
+    this.#drainMs = drainSeconds * 1000
+  }
+
+  get number(): number {
+    return this.#assignment.number
+  }
+
+  get settings(): Settings {
+    return this.#own.settings
+  }
+
+  /** The address of the machine for clients, with the host of the node's id. */
+  get sharedUrl(): string {
+    const url = new URL(this.#running?.nodeId ?? this.#own.sharedUrls[0])
+    return `${mainProtocol(this.settings)}://${url.hostname}:${this.#assignment.ports.shared}`
+  }
+
+  get report(): MachineReport {
+    return this.#channel.report
+  }
+
+  get callCounts(): Readonly<CallCounts> | undefined {
+    return this.#calls?.counts
+  }
+
+  /** Whether it stops while other processes of its machine go on. */
+  get isReplaced(): boolean {
+    return this.#isReplaced
+  }
+
+  async claim(key: string, dueMs: number): Promise<boolean> {
+    if (this.number > 1 && this.settings.coordinationMembers.length > 0) await sleep(MEMBER_LEAD_MS)
+    return this.#channel.claim(key, dueMs)
+  }
+
+  /** @throws ProcessesError */
+  async assign(given: Settings): Promise<void> {
+    const { host, monitoringEnabled, monitoringPort, port } = given
+    const wanted = { host, port, monitoringPort: monitoringEnabled ? monitoringPort : null }
+    const drainSeconds = this.#drainMs / 1000
+    try {
+      const assignment = await this.#channel.assignment({ mpreg: 'created', wanted, drainSeconds })
+      const running = this.#channel.running(assignment.id).map(({ number }) => number)
+      this.#assignment = assignment
+      this.#isPortFree = port === null
+      this.#own = processSettings(given, assignment, running)
+      refuseLeftStorage(given, assignment.ports.own.length)
+    } catch (error) {
+      this.failed(error)
+      throw error
+    }
+  }
+
+  /** Resolves when the node may open its storage and its ports. */
+  async waitForTurn(node: StoppableNode): Promise<void> {
+    await this.#channel.prepared()
+    this.#node = node
+    for (const signal of ['SIGINT', 'SIGTERM'] as const)
+      process.prependOnceListener(signal, this.#onSignal)
+    // The supervisor reloads. A hang-up of the terminal reaches its processes too.
+    process.on('SIGHUP', () => {})
+  }
+
+  /** Called before anything listens. */
+  async join(running: RunningFabric): Promise<void> {
+    this.#running = running
+    this.#calls = new MachineCalls(running.host, this.#assignment, this.#channel)
+    running.machineCalls = this.#calls
+    await this.#calls.open()
+  }
+
+  /** Opens the shared ports once the node knows what the other processes know: a client that came earlier would miss functions. */
+  async serve(listeners: Pick<Listeners, 'share'>): Promise<void> {
+    const running = this.#running as RunningFabric
+    const { fabric, host, remote } = running
+    const missing = (): string[] =>
+      this.#others().flatMap(({ url }) =>
+        url === null || remote.links.isConnected(url) ? [] : url,
+      )
+    if (!(await until(() => missing().length === 0, LINKING_MS)))
+      host.env.log.scope('server').warn(`no link to the processes at ${missing().join(', ')}`)
+    await fabric.sync.barrier()
+    await listeners.share(this.#own.sharedUrls, (connection) => running.accept(connection))
+    if (this.#isPortFree) await this.settings.onPortAssigned?.(this.#assignment.ports.shared)
+    const { monitoringUrl, url } = this.#node as StoppableNode
+    this.#channel.send({ mpreg: 'ready', url, sharedUrl: this.sharedUrl, monitoringUrl })
+  }
+
+  /** The node can not start. The channel must not keep a program alive that catches the error. */
+  failed(error: unknown): void {
+    this.#channel.failing(error)
+    this.close()
+    process.channel?.unref()
+  }
+
+  /** Moves the clients to the other processes, and waits for what runs here. The node calls it before it stops. */
+  leave(): Promise<void> {
+    this.#leaving ??= this.#leave()
+    return this.#leaving
+  }
+
+  /** Answers what is still open at other processes. Called while the connections of clients are open. */
+  close(): void {
+    this.#calls?.close()
+  }
+
+  /** The node has stopped, whoever asked for it. The program may go on; if it has nothing else to do, it ends and is started again. */
+  stopped(): void {
+    this.#stopped.resolve()
+    process.channel?.unref()
+  }
+
+  #others(): MachineReport['processes'] {
+    return this.#channel.running(this.#assignment.id)
+  }
+
+  async #leave(): Promise<void> {
+    const calls = this.#calls
+    if (this.#running === undefined || calls === undefined) return
+    const { host, remote } = this.#running
+    const deadlineMs = performance.now() + this.#drainMs
+    const leftMs = (): number => Math.max(0, deadlineMs - performance.now())
+    await sleep(SIGNAL_MS)
+    this.#isReplaced = this.#others().length > 0
+    this.#servers.endKeepAlive()
+    if (this.#isReplaced) {
+      this.#servers.refuseNew()
+      await sleep(NOTICE_MS)
+    }
+    calls.leave(this.#drainMs)
+    await until(() => calls.moveClients(), leftMs())
+    await until(
+      async () => (await this.#servers.closeIdle()) === 0,
+      Math.min(REQUESTS_MS, leftMs()),
+    )
+    const isOutside = (id: string): boolean => this.report.processes.every(({ url }) => url !== id)
+    if (this.#isReplaced || remote.hops.siblings().some(isOutside))
+      await leaveService(host.env, host.drain, leftMs())
+    else await until(() => calls.isIdle(), leftMs())
+    host.drain.hasLeftService = true
+    for (const { count, what } of host.drain.left())
+      host.env.log.scope('server').warn(`the process stops with ${count} ${what}`)
+  }
+
+  /** Ends the program: by its own handler of SIGTERM if it has one. */
+  async #end(): Promise<void> {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    const node = this.#node
+    if (node === undefined) process.exit()
+    // Nobody else would end a process whose supervisor has gone.
+    setTimeout(() => process.exit(1), this.#drainMs + PROGRAM_ENDS_MS).unref()
+    process.once('exit', () => {
+      if (this.#channel.isOrphaned)
+        rmSync(this.#assignment.directory, { recursive: true, force: true })
+    })
+    await this.leave()
+    if (this.#signal === 'none') process.emit('SIGTERM', 'SIGTERM')
+    if (this.#signal === 'unhandled') {
+      await node.stop()
+      process.exit()
+    }
+    await this.#stopped.promise
+    // Closes servers that the program has left open.
+    if (process.connected) cluster.worker?.disconnect()
+    setTimeout(() => process.exit(), PROGRAM_ENDS_MS).unref()
+  }
+
+  /** The first listener of its signal, so that it sees whether the program has one too. */
+  readonly #onSignal = (signal: NodeJS.Signals): void => {
+    if (this.#signal !== 'none') return
+    this.#signal = process.listenerCount(signal) > 0 ? 'handled' : 'unhandled'
+    void this.#end()
+  }
+}
+
+/** Resolves with false if the condition does not hold in time. */
+async function until(holds: () => boolean | Promise<boolean>, longestMs: number): Promise<boolean> {
+  const deadlineMs = performance.now() + longestMs
+  while (!(await holds())) {
+    if (performance.now() >= deadlineMs) return false
+    await sleep(LOOK_MS)
+  }
+  return true
+}

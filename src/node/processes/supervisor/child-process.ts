@@ -1,0 +1,105 @@
+/** One process of a machine, as its supervisor sees it. */
+import type { Timers } from '../../../base/index.ts'
+import type { ProcessAddresses, ToProcess } from '../messages.ts'
+
+/** A process of the operating system. Tests have others. */
+export interface Spawned {
+  readonly pid: number | undefined
+  /** Does nothing once the process has ended. */
+  send(message: ToProcess): void
+  kill(): void
+}
+
+/** They follow each other in this order. A process may end in any of them. */
+type Phase = 'loading' | 'prepared' | 'starting' | 'ready' | 'stopping' | 'ended'
+
+/** What a process gets to end after its node has drained. */
+const ENDING_MS = 14_000
+
+export class ChildProcess {
+  readonly id: number
+  readonly number: number
+  readonly spawned: Spawned
+  /** Unix seconds. */
+  readonly startedAt: number
+  /** Undefined before it is ready. */
+  addresses: ProcessAddresses | undefined
+  /** What it has said of its failure, and after its end the whole reason. */
+  reason = ''
+  drainSeconds = 0
+  readonly #timers: Timers
+  #phase: Phase = 'loading'
+  /** Shared ports that it has listened on, those of the program included. */
+  #listening = 0
+  readonly #observers = new Set<() => void>()
+
+  constructor(timers: Timers, init: Pick<ChildProcess, 'id' | 'number' | 'spawned' | 'startedAt'>) {
+    this.#timers = timers
+    this.id = init.id
+    this.number = init.number
+    this.spawned = init.spawned
+    this.startedAt = init.startedAt
+  }
+
+  get phase(): Phase {
+    return this.#phase
+  }
+
+  get listening(): number {
+    return this.#listening
+  }
+
+  get hasEnded(): boolean {
+    return this.#phase === 'ended'
+  }
+
+  enter(phase: Phase): void {
+    if (this.#phase !== 'stopping' || phase === 'ended') this.#phase = phase
+    this.#changed()
+  }
+
+  listened(): void {
+    this.#listening++
+    this.#changed()
+  }
+
+  /** Lets a prepared process open its storage and its ports. */
+  start(): void {
+    this.enter('starting')
+    this.spawned.send({ mpreg: 'start' })
+  }
+
+  /** Ends it in good order, and kills it if that takes too long. Resolves with false then. */
+  async stop(): Promise<boolean> {
+    if (this.hasEnded) return true
+    // One that has opened nothing has nothing to lose, and may not listen to the supervisor yet.
+    if (this.#phase === 'loading' || this.#phase === 'prepared') this.spawned.kill()
+    else this.spawned.send({ mpreg: 'stop' })
+    this.enter('stopping')
+    if (await this.until(() => this.hasEnded, this.drainSeconds * 1000 + ENDING_MS)) return true
+    this.spawned.kill()
+    await this.until(() => false)
+    return false
+  }
+
+  /** Resolves with true once the condition holds; with false if the process ends or the time is over before. */
+  until(holds: () => boolean, longestMs?: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel?.()
+        this.#observers.delete(look)
+        resolve(holds())
+      }
+      const look = (): void => {
+        if (holds() || this.hasEnded) end()
+      }
+      const cancel = longestMs === undefined ? undefined : this.#timers.after(longestMs, end)
+      this.#observers.add(look)
+      look()
+    })
+  }
+
+  #changed(): void {
+    for (const observer of [...this.#observers]) observer()
+  }
+}

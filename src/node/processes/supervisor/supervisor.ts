@@ -1,0 +1,326 @@
+/**
+ * Starts the processes of a machine, starts them again when they fail, and replaces them on a reload. It handles no messages of clients or nodes.
+ *
+ * A successor needs the ports and the storage of the process before it. So it runs the program up to `node.start()` and waits there, and only
+ * then does the old process stop.
+ */
+import type { Env, LogScope } from '../../../base/index.ts'
+import { RESTART_EXIT_CODE } from '../../lifecycle/restart.ts'
+import { ProcessesError } from '../errors.ts'
+import type {
+  MachinePorts,
+  MachineReport,
+  ProcessAddresses,
+  ProcessFailure,
+  ToSupervisor,
+  WantedPorts,
+} from '../messages.ts'
+import { ChildProcess, type Spawned } from './child-process.ts'
+import { Slot } from './slot.ts'
+
+export interface ProcessEvents {
+  message(message: ToSupervisor): void
+  /** It listens on one more shared port. */
+  listening(): void
+  ended(code: number | null, signal: string | null): void
+}
+
+/** What the supervisor needs of the operating system. */
+export interface ProcessHost {
+  readonly directory: string
+  spawn(number: number, events: ProcessEvents): Spawned
+  /** @throws ProcessesError */
+  portsFor(wanted: WantedPorts): Promise<MachinePorts>
+  /** Removes the socket and the journal of a process that ended long ago. */
+  removeFiles(id: number): void
+}
+
+/** A process that has run this long has not failed because of its start. */
+const STABLE_MS = 10_000
+/** Failures in a row after which the supervisor gives up, if no process was ever stable. */
+const START_ATTEMPTS = 3
+/** How long a successor may take until it calls `start`. */
+const LOADING_MS = 60_000
+/** How long a successor may take to listen on as many ports as the process before it. */
+const LISTENING_MS = 10_000
+/** How long a successor must live before the next process is replaced. */
+const PROBATION_MS = 1_000
+/** Ended processes whose journals are kept. */
+const ENDED_KEPT = 64
+const CLAIMS_MAX = 100_000
+
+export class Supervisor {
+  readonly #env: Pick<Env, 'clock' | 'timers'>
+  readonly #log: LogScope
+  readonly #host: ProcessHost
+  readonly #slots: readonly Slot[]
+  /** All that have not ended, a waiting successor included. */
+  readonly #children = new Set<ChildProcess>()
+  readonly #ended: number[] = []
+  /** The latest time that was granted for each schedule, the least recent first. */
+  readonly #claims = new Map<string, number>()
+  readonly #outcome = Promise.withResolvers<void>()
+  #state: 'starting' | 'running' | 'stopping' = 'starting'
+  #lastId = 0
+  #wasStable = false
+  #isReloading = false
+  /** A reload was asked for, and has not begun. */
+  #isReloadDue = false
+  #reloadFailure: ProcessFailure | null = null
+
+  constructor(env: Pick<Env, 'clock' | 'log' | 'timers'>, host: ProcessHost, count: number) {
+    this.#env = env
+    this.#log = env.log.scope('server')
+    this.#host = host
+    this.#slots = Array.from({ length: count }, (_, index) => new Slot(index + 1))
+  }
+
+  /**
+   * Resolves when all processes have ended after {@link stop}.
+   * @param onReady gets the addresses of the first process once all are up
+   * @throws ProcessesError when they can not start
+   */
+  run(onReady: (addresses: ProcessAddresses) => void): Promise<void> {
+    void this.#startAll(onReady)
+    return this.#outcome.promise
+  }
+
+  /** Replaces the processes one by one. */
+  reload(): void {
+    this.#isReloadDue = true
+    void this.#reloadWhileDue()
+  }
+
+  /** Ends all processes in good order. @param error why the supervisor gives up */
+  async stop(error?: ProcessesError): Promise<void> {
+    if (this.#state === 'stopping') return
+    this.#state = 'stopping'
+    for (const slot of this.#slots) slot.cancelTimer?.()
+    const stopping = [...this.#children].map((child) => this.#stopChild(child))
+    this.#publish()
+    await Promise.all(stopping)
+    if (error === undefined) this.#outcome.resolve()
+    else this.#outcome.reject(error)
+  }
+
+  kill(): void {
+    for (const child of this.#children) child.spawned.kill()
+  }
+
+  report(): MachineReport {
+    return {
+      processes: this.#slots.map((slot) => slot.report()),
+      ended: [...this.#ended],
+      reloadFailure: this.#reloadFailure,
+    }
+  }
+
+  /** The first one alone: a mistake is then reported once, and a program prepares its database once. */
+  async #startAll(onReady: (addresses: ProcessAddresses) => void): Promise<void> {
+    const [first, ...others] = this.#slots as [Slot, ...Slot[]]
+    const addresses = await this.#startFirstTime(first)
+    if (addresses === undefined) return
+    await Promise.all(others.map((slot) => this.#startFirstTime(slot)))
+    if (this.#state !== 'starting') return
+    this.#state = 'running'
+    this.#log.info(`machine started url=${addresses.sharedUrl} processes=${this.#slots.length}`)
+    onReady(addresses)
+    void this.#reloadWhileDue()
+  }
+
+  async #startFirstTime(slot: Slot): Promise<ProcessAddresses | undefined> {
+    if (this.#state === 'stopping') return undefined
+    const child = this.#spawn(slot.number)
+    this.#occupy(slot, child)
+    if (!(await child.until(() => child.phase !== 'loading', LOADING_MS)))
+      this.#log.warn(
+        `process ${slot.number} has not started a node yet, and the others wait for it`,
+      )
+    await child.until(() => child.addresses !== undefined)
+    return child.addresses
+  }
+
+  #spawn(number: number): ChildProcess {
+    const { clock, timers } = this.#env
+    const spawned = this.#host.spawn(number, {
+      message: (message) => this.#receive(child, message),
+      listening: () => child.listened(),
+      ended: (code, signal) => this.#onEnded(child, code, signal),
+    })
+    const init = { id: ++this.#lastId, number, spawned, startedAt: clock.wall() }
+    const child = new ChildProcess(timers, init)
+    this.#children.add(child)
+    return child
+  }
+
+  #occupy(slot: Slot, child: ChildProcess): void {
+    slot.cancelTimer?.()
+    slot.child = child
+    if (child.phase === 'prepared') child.start()
+    this.#publish()
+  }
+
+  #slotOf({ number }: ChildProcess): Slot {
+    return this.#slots[number - 1] as Slot
+  }
+
+  #receive(child: ChildProcess, message: ToSupervisor): void {
+    if (child.hasEnded) return
+    switch (message.mpreg) {
+      case 'created':
+        child.drainSeconds = message.drainSeconds
+        void this.#assign(child, message.wanted)
+        break
+      case 'prepared':
+        child.enter('prepared')
+        if (this.#slotOf(child).child === child && child.phase === 'prepared') child.start()
+        break
+      case 'ready':
+        this.#onReady(child, message)
+        break
+      case 'claim':
+        child.spawned.send({ mpreg: 'claimed', isGranted: this.#claim(message.key, message.dueMs) })
+        break
+      case 'failing':
+        child.reason ||= message.reason
+    }
+  }
+
+  #claim(key: string, dueMs: number): boolean {
+    if (dueMs <= (this.#claims.get(key) ?? 0)) return false
+    this.#claims.delete(key)
+    this.#claims.set(key, dueMs)
+    if (this.#claims.size > CLAIMS_MAX)
+      this.#claims.delete(this.#claims.keys().next().value as string)
+    return true
+  }
+
+  async #assign({ id, number, spawned }: ChildProcess, wanted: WantedPorts): Promise<void> {
+    try {
+      const ports = await this.#host.portsFor(wanted)
+      const assignment = { id, number, ports, directory: this.#host.directory }
+      spawned.send({ mpreg: 'assigned', assignment, report: this.report() })
+    } catch (error) {
+      spawned.send({ mpreg: 'refused', reason: (error as Error).message })
+    }
+  }
+
+  #onReady(child: ChildProcess, addresses: ProcessAddresses): void {
+    const slot = this.#slotOf(child)
+    child.addresses = addresses
+    child.enter('ready')
+    if (child.phase !== 'ready') return
+    slot.url = addresses.url
+    slot.cancelTimer = this.#env.timers.after(STABLE_MS, () => {
+      this.#wasStable = true
+      slot.failuresInRow = 0
+      this.#publish()
+    })
+    this.#log.info(`process ${slot.number} is ready pid=${child.spawned.pid} id=${addresses.url}`)
+    this.#publish()
+  }
+
+  #onEnded(child: ChildProcess, code: number | null, signal: string | null): void {
+    const slot = this.#slotOf(child)
+    const wasStopped = child.phase === 'stopping'
+    const how = signal === null ? `exit code ${code}` : `signal ${signal}`
+    child.reason = child.reason === '' ? how : `${how}: ${child.reason}`
+    child.enter('ended')
+    this.#children.delete(child)
+    if (this.#ended.push(child.id) > ENDED_KEPT)
+      this.#host.removeFiles(this.#ended.shift() as number)
+    if (slot.child === child) {
+      slot.cancelTimer?.()
+      slot.child = undefined
+      if (!wasStopped) this.#restart(slot, child, code)
+    }
+    this.#publish()
+  }
+
+  #restart(slot: Slot, { addresses, reason }: ChildProcess, code: number | null): void {
+    const { number } = slot
+    if (code === RESTART_EXIT_CODE && addresses !== undefined) {
+      slot.replacements++
+      this.#occupy(slot, this.#spawn(number))
+      return
+    }
+    const pauseMs = slot.failed({ at: this.#env.clock.wall(), reason })
+    const isHopeless = slot.url === null || slot.failuresInRow >= START_ATTEMPTS
+    if (isHopeless && !this.#wasStable) {
+      void this.stop(new ProcessesError(`process ${number} can not start: it ended with ${reason}`))
+      return
+    }
+    this.#log.warn(`process ${number} ended with ${reason}; it starts again in ${pauseMs / 1000} s`)
+    slot.cancelTimer = this.#env.timers.after(pauseMs, () => {
+      slot.restarts++
+      this.#occupy(slot, this.#spawn(number))
+    })
+  }
+
+  async #reloadWhileDue(): Promise<void> {
+    if (this.#isReloading) return
+    this.#isReloading = true
+    while (this.#isReloadDue && this.#state === 'running') {
+      this.#isReloadDue = false
+      await this.#replaceAll()
+    }
+    this.#isReloading = false
+  }
+
+  /** Those that are down come first, since they cost nothing. The first process comes last: it may be a member of a group. */
+  async #replaceAll(): Promise<void> {
+    this.#log.info(`reload begins processes=${this.#slots.length}`)
+    const isUp = ({ child }: Slot): number => Number(child?.phase === 'ready')
+    for (const slot of this.#slots.toSorted((a, b) => isUp(a) - isUp(b) || b.number - a.number)) {
+      const problem = await this.#replace(slot)
+      if (this.#state !== 'running') return
+      if (problem === undefined) continue
+      const reason = `the new process ${slot.number} ${problem}`
+      this.#reloadFailure = { at: this.#env.clock.wall(), reason }
+      this.#log.error(`reload stopped, and the processes that run stay: ${reason}`)
+      this.#publish()
+      return
+    }
+    this.#reloadFailure = null
+    this.#log.info('reload done')
+    this.#publish()
+  }
+
+  /** Resolves with what went wrong; with undefined when the successor serves. */
+  async #replace(slot: Slot): Promise<string | undefined> {
+    const next = this.#spawn(slot.number)
+    const ending = (): string => `ended with ${next.reason}`
+    if (!(await next.until(() => next.phase === 'prepared', LOADING_MS))) {
+      if (next.hasEnded) return ending()
+      await next.stop()
+      return `started no node within ${LOADING_MS / 1000} s`
+    }
+    const old = slot.child
+    slot.cancelTimer?.()
+    if (old !== undefined) {
+      const stopping = this.#stopChild(old)
+      this.#publish()
+      await stopping
+    }
+    if (this.#state !== 'running') return undefined
+    if (next.hasEnded) {
+      this.#restart(slot, next, null)
+      return ending()
+    }
+    slot.replacements++
+    this.#occupy(slot, next)
+    await next.until(() => next.phase === 'ready')
+    await next.until(() => next.listening >= (old?.listening ?? 0), LISTENING_MS)
+    return (await next.until(() => next.hasEnded, PROBATION_MS)) ? ending() : undefined
+  }
+
+  async #stopChild(child: ChildProcess): Promise<void> {
+    if (await child.stop()) return
+    this.#log.warn(`process ${child.number} did not end in time, and was killed`)
+  }
+
+  #publish(): void {
+    const report = this.report()
+    for (const child of this.#children) child.spawned.send({ mpreg: 'report', report })
+  }
+}

@@ -1,0 +1,263 @@
+import { existsSync, renameSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect, connectCluster, ResultUnknownError } from '../../src/client-node.ts'
+import { createNode } from '../../src/node/index.ts'
+import { mpreg, startMpreg } from '../support/run-mpreg.ts'
+import { killUnderLoad } from './killed-process.ts'
+import { Load } from './load.ts'
+import { isAlive, machineFolder, RunningMachine } from './running-machine.ts'
+
+/** Repeats a step until it is stopped, and collects what fails. */
+function repeat(step: () => Promise<unknown>) {
+  const failures: unknown[] = []
+  let isStopped = false
+  const done = (async () => {
+    while (!isStopped) await step().catch((error) => failures.push(error))
+  })()
+  return async () => {
+    isStopped = true
+    await done
+    return failures
+  }
+}
+
+describe('the processes of a machine', () => {
+  it('share the connections of the node and of the web server', async () => {
+    const machine = await new RunningMachine().served(2)
+
+    for (const url of [machine.url, `ws://127.0.0.1:${machine.webPort}/mpreg`]) {
+      const pids = new Set<unknown>()
+      while (pids.size < 2) {
+        await using client = await connect({ url })
+        pids.add(await client.call('pid'))
+      }
+      expect(pids).toEqual(new Set(machine.pids))
+    }
+  })
+
+  it('run the calls of one connection together, each in the name of its caller', async () => {
+    const machine = await new RunningMachine({
+      authTokens: { pages: 'p' },
+      peerAuthTokens: { nodes: 'n' },
+      peerAuthToken: 'n',
+    }).served(2)
+    await using client = await connect({ url: machine.url, authToken: 'p' })
+    const seen = new Map<number, string>()
+
+    while (seen.size < 2) {
+      const answers = await Promise.all(Array.from({ length: 20 }, () => client.call('whoami')))
+      for (const { name, pid } of answers as { name: string; pid: number }[]) seen.set(pid, name)
+    }
+
+    expect([...seen.values()]).toEqual(['pages', 'pages'])
+  })
+
+  it('send each message of a schedule once', async () => {
+    const folder = machineFolder()
+    const machine = new RunningMachine({ enableDefaultQueue: true }, 2, folder)
+    machine.write('cron', '* * * * * *')
+    await machine.served(2)
+    const due = () => machine.command.stdout.match(/^due .*/gm) ?? []
+    const before = due().length
+
+    await expect.poll(() => due().length).toBeGreaterThan(before + 3)
+
+    expect(due()).toEqual([...new Set(due())])
+  })
+
+  it('end when their supervisor is killed', async () => {
+    const machine = await new RunningMachine().served(2)
+
+    machine.command.process.kill('SIGKILL')
+
+    const { stdout } = await machine.command.finished
+    expect(stdout.match(/^cleaned up/gm)).toHaveLength(2)
+    await expect.poll(() => machine.pids.filter(isAlive)).toEqual([])
+  })
+
+  it('end in good order when each gets the signal, as from a terminal', async () => {
+    const machine = await new RunningMachine().served(2)
+
+    for (const pid of [machine.command.process.pid as number, ...machine.pids])
+      process.kill(pid, 'SIGINT')
+
+    const { code, stdout } = await machine.command.finished
+    expect(code).toBe(0)
+    expect(stdout.match(/^cleaned up/gm)).toHaveLength(2)
+  })
+})
+
+describe('a killed process', () => {
+  it('loses only the calls that it ran, whichever of three it is', async () => {
+    const machine = await new RunningMachine({}, 3).served(3)
+    await using client = await connect({ url: machine.url })
+    const entry = (await client.call('pid')) as number
+
+    await killUnderLoad(machine, client, machine.pids.find((pid) => pid !== entry) as number)
+    await machine.served(4)
+    await killUnderLoad(machine, client, entry)
+  })
+
+  it('loses no more for a cluster client', async () => {
+    const machine = await new RunningMachine().served(2)
+    await using client = await connectCluster({ seeds: machine.url })
+
+    const errors = await killUnderLoad(machine, client, machine.pids[0] as number)
+
+    for (const error of errors) expect(error).toBeInstanceOf(ResultUnknownError)
+  })
+
+  it('is named by the doctor if it keeps failing', async () => {
+    const machine = await new RunningMachine().served(2)
+    const env = {
+      MPREG_URL: /process 1 is ready .* id=(\S+)/.exec(machine.command.stderr)?.[1] ?? '',
+    }
+    const secondsUp = async () => {
+      const { stdout } = await mpreg(['node', 'processes', '--format', 'json'], env)
+      return Date.now() / 1000 - JSON.parse(stdout).processes[0].since
+    }
+    // A machine that has never worked gives up instead.
+    await expect.poll(secondsUp, { interval: 2_000, timeout: 240_000 }).toBeGreaterThan(30)
+    machine.write('broken', 'early')
+
+    process.kill(machine.pids[1] as number, 'SIGKILL')
+
+    await machine.logged('starts again in 0.8 s')
+    const { stdout } = await mpreg(['doctor'], env)
+    expect(stdout.replace(/\s+/g, ' ')).toMatch(
+      /Process 2 of the machine .* keeps failing.*is broken/,
+    )
+    const listed = await mpreg(['node', 'processes'], env)
+    expect(listed.stdout).toContain('1 of 2 serve')
+  })
+})
+
+describe('a reload', () => {
+  it('replaces every process without a failed call, publication or web request', async () => {
+    const machine = await new RunningMachine().served(2)
+    const old = machine.pids
+    await using client = await connect({ url: machine.url })
+    await using page = await connect({ url: `ws://127.0.0.1:${machine.webPort}/mpreg` })
+    await using cluster = await connectCluster({ seeds: machine.url })
+    const load = new Load(client)
+    await page.call('pid')
+    const stops = [
+      repeat(() => page.publish('news', 1)),
+      repeat(() => cluster.call('work', -1)),
+      repeat(async () => {
+        await using brief = await connect({ url: machine.url })
+        await brief.call('work', -1)
+      }),
+      repeat(async () => {
+        const response = await fetch(`http://127.0.0.1:${machine.webPort}/`)
+        expect(await response.text()).toMatch(/^\d+$/)
+      }),
+    ]
+
+    machine.command.process.kill('SIGHUP')
+
+    await machine.logged('reload done')
+    await load.stop()
+    expect((await Promise.all(stops.map((stop) => stop()))).flat()).toEqual([])
+    expect([...load.failed.values()]).toEqual([])
+    expect(machine.ran.filter(({ id }) => id >= 0)).toHaveLength(load.sent)
+    expect(old.filter(isAlive)).toEqual([])
+    expect(machine.pids.filter(isAlive)).toHaveLength(2)
+    const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: machine.url })
+    expect(stdout).not.toMatch(
+      /restarting|process_failing|reload_failed|vanished|unreachable|flapping/,
+    )
+  })
+
+  it('into a broken program keeps the old processes, and the next one goes on', async () => {
+    const machine = await new RunningMachine().served(2)
+    machine.write('broken', 'early')
+
+    machine.command.process.kill('SIGHUP')
+
+    await machine.logged('reload stopped')
+    expect(machine.pids.filter(isAlive)).toHaveLength(2)
+    const { stdout } = await mpreg(['doctor'], { MPREG_URL: machine.url })
+    expect(stdout.replace(/\s+/g, ' ')).toMatch(/last reload .* the program is broken/)
+    machine.write('broken', '')
+    machine.command.process.kill('SIGHUP')
+    await machine.logged('reload done')
+  })
+
+  it('into a program that fails after its start ends with the first process that it tries', async () => {
+    const machine = await new RunningMachine().served(2)
+    machine.write('broken', 'late')
+
+    machine.command.process.kill('SIGHUP')
+
+    await machine.logged('reload stopped')
+    await machine.logged('starts again in 0.8 s')
+    await using client = await connect({ url: /id=(\S+)/.exec(machine.command.stderr)?.[1] ?? '' })
+    expect(await client.call('pid')).toBe(machine.pids[0])
+  })
+})
+
+describe('the storage of a machine', () => {
+  it('is that of the single node before it, and is never left behind', async () => {
+    const folder = machineFolder()
+    const dataDir = join(folder, 'state')
+    const settings = {
+      enableDefaultQueue: true,
+      persistenceConfig: { mode: 'sqlite', dataDir },
+    } as const
+    const single = await createNode({ ...settings, monitoringEnabled: false, logLevel: 'ERROR' })
+    await single.start()
+    single.queues.create('earlier')
+    await single.send('earlier', 'kept')
+    await single.stop()
+
+    const machine = await new RunningMachine(settings, 2, folder).served(2)
+    const client = await connect({ url: machine.url })
+    expect(await client.call('queue_receive', 'earlier')).toMatchObject([{ payload: 'kept' }])
+    await client.close()
+    machine.command.process.kill('SIGTERM')
+    await machine.command.finished
+
+    expect(existsSync(join(dataDir, 'process-2', 'mpreg.sqlite'))).toBe(true)
+    await expect(createNode(settings)).rejects.toThrow('Start with --processes 2')
+    const fewer = await new RunningMachine(settings, 1, folder).command.finished
+    expect(fewer.stderr).toMatch(/Error: process 1 can not start.*Start with --processes 2/)
+    renameSync(join(dataDir, 'process-2'), join(folder, 'emptied'))
+    await expect(createNode(settings)).resolves.toBeDefined()
+  })
+})
+
+describe('mpreg server start --processes', () => {
+  it('prints the shared address once, and lists its processes', async () => {
+    const server = startMpreg(['server', 'start', '--processes', '2', '--name', 'oak'])
+    onTestFinished(() => void server.process.kill('SIGKILL'))
+    const [, url = '', monitoring = ''] = await server.printed(
+      /^MPREG_URL=(\S+)[^]*^MPREG_MONITORING_URL=(\S+)\n/m,
+    )
+
+    expect(await mpreg(['client', 'call', 'echo', '1', '--url', url])).toMatchObject({ code: 0 })
+    const { stdout } = await mpreg(['node', 'processes', '--url', monitoring])
+    expect(stdout).toContain('2 of 2 serve')
+    server.process.kill('SIGTERM')
+    expect(await server.finished).toMatchObject({ code: 0 })
+    expect(server.stdout.match(/MPREG_URL/g)).toHaveLength(1)
+    expect(server.stderr).toContain('name=oak.2')
+  })
+
+  it('ends with one sentence when its port is taken', async () => {
+    const taken = createServer()
+    await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => void taken.close())
+    const { port } = taken.address() as { port: number }
+
+    const args = ['server', 'start', '--processes', '2', '--port', `${port}`]
+    const { code, stderr } = await startMpreg(args).finished
+
+    expect(code).toBe(1)
+    expect(stderr).toMatch(
+      /Error: process 1 can not start: .*Cannot listen on ws:\/\/127.0.0.1:\d+/,
+    )
+  })
+})

@@ -1,0 +1,58 @@
+/**
+ * A program that knows nothing of processes, for `mpreg run`. Its folder has `settings.json`, and gets a line in `ran` for each call of `work`.
+ * A file `broken` there makes it fail: before it starts its node, or after.
+ */
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { createNode } from '../../src/node/index.ts'
+import type { Call } from '../../src/rpc/index.ts'
+
+const [, , folder = ''] = process.argv
+const read = (name: string): string =>
+  existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : ''
+
+/** Keeps the thread from everything else, at no cost for other tests. */
+function block(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+}
+
+if (read('broken') === 'early') throw new Error('the program is broken')
+const node = await createNode({ logLevel: 'WARNING', ...JSON.parse(read('settings.json')) })
+node.register('pid', () => process.pid)
+node.register('work', (id: number, victim?: number) => {
+  appendFileSync(join(folder, 'ran'), `${id} ${process.pid}\n`)
+  if (victim === process.pid) process.kill(process.pid, 'SIGKILL')
+  block(1)
+  return { id, pid: process.pid }
+})
+node.register(
+  'whoami',
+  ({ caller }: Call) => {
+    block(1)
+    return { name: caller.credential, pid: process.pid }
+  },
+  { withCall: true },
+)
+await node.start()
+if (read('broken') === 'late') throw new Error('the database is away')
+if (node.queues !== undefined) {
+  node.queues.create('jobs')
+  if (read('cron') !== '') {
+    await node.call('queue_schedule', 'jobs', 'tick', read('cron'))
+    node.consume('jobs', ({ headers }) => console.log(`due ${headers.due_at}`))
+  }
+}
+
+const web = createServer((_request, response) => {
+  node.call('pid').then(
+    (pid) => response.end(`${pid}`),
+    () => response.writeHead(500).end(),
+  )
+})
+node.attach(web)
+web.listen(0, '127.0.0.1', () => {
+  const { port } = web.address() as { port: number }
+  console.log(`web ${port} ${process.pid}`)
+})
+node.stopOnSignals({ cleanup: [() => console.log(`cleaned up ${process.pid}`)] })
