@@ -13,6 +13,7 @@ import { benchIdle } from './idle.ts'
 import { benchLedger } from './ledger.ts'
 import { benchMonitoring } from './monitoring.ts'
 import type { BenchOptions } from './options.ts'
+import { benchProcesses } from './processes.ts'
 import { benchPubsub } from './pubsub.ts'
 import { benchQueue } from './queue.ts'
 import { benchQueueCalls } from './queue-calls.ts'
@@ -87,6 +88,10 @@ const benches: Readonly<
   monitoring: {
     about: 'calls to a node that is watched beside one that is not; /health under load',
     run: benchMonitoring,
+  },
+  processes: {
+    about: 'two processes beside one, with a function that takes 1 ms of processor time',
+    run: benchProcesses,
   },
   tracing: { about: 'calls with none, 1 % and all of them traced', run: benchTracing },
   versions: {

@@ -54,6 +54,27 @@ describe('the processes of a machine', () => {
     expect([...seen.values()]).toEqual(['pages', 'pages'])
   })
 
+  it('share a sign-in to the dashboard on the web server, and its end', async () => {
+    const machine = await new RunningMachine({ monitoringToken: 'secret' }).served(2)
+    const api = `http://127.0.0.1:${machine.webPort}/admin/mgmt/v1`
+    const json = { 'content-type': 'application/json' }
+    const body = JSON.stringify({ token: 'secret' })
+    const signedIn = await fetch(`${api}/session`, { method: 'POST', headers: json, body })
+    const cookie = signedIn.headers.get('set-cookie')?.split(';')[0] ?? ''
+    const { csrf_token: csrf } = (await signedIn.json()) as { csrf_token: string }
+    const whoami = () => fetch(`${api}/whoami`, { headers: { cookie, connection: 'close' } })
+    const nodes = new Set<string>()
+
+    while (nodes.size < 2) {
+      const answer = await whoami()
+      expect(answer.status).toBe(200)
+      nodes.add(((await answer.json()) as { node: { node_id: string } }).node.node_id)
+    }
+    await fetch(`${api}/session`, { method: 'DELETE', headers: { cookie, 'x-csrf-token': csrf } })
+
+    for (let i = 0; i < 4; i++) expect((await whoami()).status).toBe(401)
+  })
+
   it('send each message of a schedule once', async () => {
     const folder = machineFolder()
     const machine = new RunningMachine({ enableDefaultQueue: true }, 2, folder)
@@ -111,9 +132,7 @@ describe('a killed process', () => {
 
   it('is named by the doctor if it keeps failing', async () => {
     const machine = await new RunningMachine().served(2)
-    const env = {
-      MPREG_URL: /process 1 is ready .* id=(\S+)/.exec(machine.command.stderr)?.[1] ?? '',
-    }
+    const env = { MPREG_URL: machine.firstUrl }
     const secondsUp = async () => {
       const { stdout } = await mpreg(['node', 'processes', '--format', 'json'], env)
       return Date.now() / 1000 - JSON.parse(stdout).processes[0].since
@@ -127,7 +146,7 @@ describe('a killed process', () => {
     await machine.logged('starts again in 0.8 s')
     const { stdout } = await mpreg(['doctor'], env)
     expect(stdout.replace(/\s+/g, ' ')).toMatch(
-      /Process 2 of the machine .* keeps failing.*is broken/,
+      /Process 2 of the machine .* keeps failing. It last ended with exit code 1/,
     )
     const listed = await mpreg(['node', 'processes'], env)
     expect(listed.stdout).toContain('1 of 2 serve')
@@ -166,9 +185,9 @@ describe('a reload', () => {
     expect(old.filter(isAlive)).toEqual([])
     expect(machine.pids.filter(isAlive)).toHaveLength(2)
     const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: machine.url })
-    expect(stdout).not.toMatch(
-      /restarting|process_failing|reload_failed|vanished|unreachable|flapping/,
-    )
+    // A busy machine causes findings of its own.
+    const { findings } = JSON.parse(stdout) as { findings: { code: string }[] }
+    expect(findings.filter(({ code }) => !/^(?:cpu|event_loop|alert)_/.test(code))).toEqual([])
   })
 
   it('into a broken program keeps the old processes, and the next one goes on', async () => {
@@ -180,7 +199,7 @@ describe('a reload', () => {
     await machine.logged('reload stopped')
     expect(machine.pids.filter(isAlive)).toHaveLength(2)
     const { stdout } = await mpreg(['doctor'], { MPREG_URL: machine.url })
-    expect(stdout.replace(/\s+/g, ' ')).toMatch(/last reload .* the program is broken/)
+    expect(stdout.replace(/\s+/g, ' ')).toMatch(/last reload .* process 2 ended with exit code 1/)
     machine.write('broken', '')
     machine.command.process.kill('SIGHUP')
     await machine.logged('reload done')
@@ -193,8 +212,8 @@ describe('a reload', () => {
     machine.command.process.kill('SIGHUP')
 
     await machine.logged('reload stopped')
-    await machine.logged('starts again in 0.8 s')
-    await using client = await connect({ url: /id=(\S+)/.exec(machine.command.stderr)?.[1] ?? '' })
+    await machine.logged('the database is away; it starts again in 0.8 s')
+    await using client = await connect({ url: machine.firstUrl })
     expect(await client.call('pid')).toBe(machine.pids[0])
   })
 })
@@ -234,7 +253,7 @@ describe('mpreg server start --processes', () => {
     const server = startMpreg(['server', 'start', '--processes', '2', '--name', 'oak'])
     onTestFinished(() => void server.process.kill('SIGKILL'))
     const [, url = '', monitoring = ''] = await server.printed(
-      /^MPREG_URL=(\S+)[^]*^MPREG_MONITORING_URL=(\S+)\n/m,
+      /^MPREG_URL=(\S+).*^MPREG_MONITORING_URL=(\S+)\n/ms,
     )
 
     expect(await mpreg(['client', 'call', 'echo', '1', '--url', url])).toMatchObject({ code: 0 })

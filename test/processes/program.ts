@@ -50,7 +50,7 @@ const web = createServer((_request, response) => {
     () => response.writeHead(500).end(),
   )
 })
-node.attach(web)
+node.attach(web, node.settings.monitoringToken === null ? {} : { dashboard: '/admin' })
 web.listen(0, '127.0.0.1', () => {
   const { port } = web.address() as { port: number }
   console.log(`web ${port} ${process.pid}`)

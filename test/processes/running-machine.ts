@@ -36,6 +36,11 @@ export class RunningMachine {
     return /machine started url=(\S+)/.exec(this.command.stderr)?.[1] ?? ''
   }
 
+  /** The own address of the first process. */
+  get firstUrl(): string {
+    return /process 1 is ready .* id=(\S+)/.exec(this.command.stderr)?.[1] ?? ''
+  }
+
   get webPort(): number {
     return Number(/^web (\d+)/m.exec(this.command.stdout)?.[1])
   }

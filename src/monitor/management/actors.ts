@@ -138,7 +138,21 @@ export class Actors {
     this.#refuseOtherPage(credentials)
     this.#refuseWithoutToken()
     const holder = await this.#findHolder?.({ authorization: `Bearer ${shown}` })
-    return this.#sessions.open(this.#holderOf(shown, { ...credentials, holder }), credentials)
+    return this.#sessions.open(
+      this.#holderOf(shown, { ...credentials, holder }),
+      credentials,
+      shown,
+    )
+  }
+
+  /** Called before {@link identify}, where several processes serve the port. */
+  followSession(credentials: Pick<Credentials, 'address' | 'cookie'>): Promise<void> {
+    return this.#sessions.follow(credentials, async (token) => {
+      const found = await this.#findHolder?.({ authorization: `Bearer ${token}` })
+      const holder = this.#matching(token, found)
+      if (holder === undefined || !('role' in holder)) return undefined
+      return this.#holderOf(token, { ...credentials, holder })
+    })
   }
 
   /** A code for the token shown, with which a browser can sign in once. @throws RequestRefusal */

@@ -156,6 +156,8 @@ class ManagementService {
 
   addHooks(app: FastifyInstance): void {
     app.addHook('onRequest', async (request) => void (await this.#options.holders.lookUp(request)))
+    if (this.#options.sharedSessions !== undefined)
+      app.addHook('onRequest', (request) => this.#actors.followSession(credentialsOf(request)))
     app.setErrorHandler((error: FastifyError | Error, request, reply) => {
       const refusal = asRefusal(error)
       if (refusal.status >= 500 && refusal !== error) {

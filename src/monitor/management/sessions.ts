@@ -9,13 +9,37 @@ import { RequestRefusal } from '../errors.ts'
 import type { Actor, Credentials } from './actor.ts'
 
 export interface SessionDeps {
-  readonly clock: Pick<Clock, 'monotonic'>
+  readonly clock: Clock
   /** That the service listens on. Browsers send cookies to all ports of a host, so each node has a name of its own for its. */
   port(): number
   /** The path that precedes `/mgmt` and `/ui` in the addresses of a browser. Default: none. */
   readonly prefix?: string
   /** `mgmt_allow_insecure`: browsers elsewhere get a cookie over plain HTTP too. */
   readonly allowInsecure: boolean
+  /** Undefined: no other process serves this port. */
+  readonly sharedSessions?: SharedSessions | undefined
+}
+
+/** What another process needs to take up a session. It checks the token itself. */
+export interface SharedSession {
+  readonly token: string
+  readonly csrfToken: string
+  /** Unix seconds. */
+  readonly endsAt: number
+}
+
+/** The sessions of all processes that serve one port, by the secrets of their cookies. */
+export interface SharedSessions {
+  put(secret: string, session: SharedSession): void
+  get(secret: string): SharedSession | undefined
+  remove(secret: string): void
+}
+
+interface Session {
+  readonly actor: Actor
+  readonly untilMs: number
+  /** It ends with its shared record. */
+  readonly isShared: boolean
 }
 
 export type Sessions = ReturnType<typeof createSessions>
@@ -24,9 +48,10 @@ const LIFE_SECONDS = 12 * 3_600
 const SESSIONS_MAX = 1_000
 const SECRET_BYTES = 24
 
-export function createSessions({ allowInsecure, clock, port, prefix = '' }: SessionDeps) {
+export function createSessions(deps: SessionDeps) {
+  const { allowInsecure, clock, port, prefix = '', sharedSessions } = deps
   /** By the secret in the cookie, the oldest first. */
-  const sessions = new Map<string, { readonly actor: Actor; readonly untilMs: number }>()
+  const sessions = new Map<string, Session>()
   const cookieName = () => `mpreg_session_${port()}`
   const cookieOf = (secret: string, seconds: number) =>
     `${cookieName()}=${secret}; Path=${prefix}/mgmt; HttpOnly; SameSite=Strict; Max-Age=${seconds}`
@@ -37,7 +62,37 @@ export function createSessions({ allowInsecure, clock, port, prefix = '' }: Sess
     return found?.trim().slice(start.length)
   }
 
+  function add(
+    secret: string,
+    holder: Actor,
+    csrfToken: string,
+    seconds: number,
+    isShared: boolean,
+  ): Actor {
+    for (const [old, { untilMs }] of sessions) {
+      if (sessions.size < SESSIONS_MAX && clock.monotonic() < untilMs) break
+      sessions.delete(old)
+    }
+    const actor = { ...holder, csrfToken, key: `session ${csrfToken}` }
+    sessions.set(secret, { actor, untilMs: clock.monotonic() + seconds * 1000, isShared })
+    return actor
+  }
+
   return {
+    /** Takes up a session that another process has opened, and ends one that it has ended. @param holderOf undefined for a token that is not valid */
+    async follow(
+      credentials: Pick<Credentials, 'cookie'>,
+      holderOf: (token: string) => Promise<Actor | undefined>,
+    ): Promise<void> {
+      const secret = sharedSessions && shown(credentials)
+      if (secret === undefined) return
+      const shared = sharedSessions?.get(secret)
+      if (shared === undefined && sessions.get(secret)?.isShared) sessions.delete(secret)
+      if (shared === undefined || sessions.has(secret)) return
+      const holder = await holderOf(shared.token)
+      if (holder === undefined) sharedSessions?.remove(secret)
+      else add(secret, holder, shared.csrfToken, shared.endsAt - clock.wall(), true)
+    },
     wasShown: (credentials: Pick<Credentials, 'cookie'>): boolean =>
       shown(credentials) !== undefined,
     /** Undefined: none is shown, or it has ended. */
@@ -51,6 +106,7 @@ export function createSessions({ allowInsecure, clock, port, prefix = '' }: Sess
     open(
       holder: Actor,
       { host, origin }: Pick<Credentials, 'host' | 'origin'>,
+      token?: string,
     ): { readonly actor: Actor; readonly cookie: string } {
       const isLocal = isLocalHost(host)
       const isPlain = origin?.startsWith('http:') === true
@@ -60,23 +116,22 @@ export function createSessions({ allowInsecure, clock, port, prefix = '' }: Sess
           'a session needs HTTPS, and this page came over plain HTTP: put a proxy with TLS before this node, or reach it through "ssh -L" as localhost, or set mgmt_allow_insecure',
         )
       }
-      for (const [secret, { untilMs }] of sessions) {
-        if (sessions.size < SESSIONS_MAX && clock.monotonic() < untilMs) break
-        sessions.delete(secret)
-      }
       const secret = randomBytes(SECRET_BYTES).toString('base64url')
       const csrfToken = randomBytes(SECRET_BYTES).toString('base64url')
-      const actor = { ...holder, csrfToken, key: `session ${csrfToken}` }
-      sessions.set(secret, { actor, untilMs: clock.monotonic() + LIFE_SECONDS * 1000 })
+      const endsAt = clock.wall() + LIFE_SECONDS
+      if (token !== undefined) sharedSessions?.put(secret, { token, csrfToken, endsAt })
       return {
-        actor,
+        actor: add(secret, holder, csrfToken, LIFE_SECONDS, token !== undefined),
         cookie: `${cookieOf(secret, LIFE_SECONDS)}${isLocal || isPlain ? '' : '; Secure'}`,
       }
     },
     /** @returns what removes the cookie */
     end(credentials: Pick<Credentials, 'cookie'>): string {
       const secret = shown(credentials)
-      if (secret !== undefined) sessions.delete(secret)
+      if (secret !== undefined) {
+        sessions.delete(secret)
+        sharedSessions?.remove(secret)
+      }
       return cookieOf('', 0)
     },
   }

@@ -18,6 +18,8 @@ import { clientCertificateName, isWildcardHost, loadHttpsTls } from '../../trans
 import { errorLine } from '../../wire/index.ts'
 import { pageFolder } from '../management/page-folder.ts'
 import { claimPort, releasePort } from '../process/process-ports.ts'
+import { machineViews } from '../processes/machine-view.ts'
+import { createSharedSessions } from '../processes/shared-sessions.ts'
 import { tlsFiles } from '../sessions/listeners.ts'
 
 export type MonitoringServer = ReturnType<typeof createMonitoringServer>
@@ -50,7 +52,9 @@ export function createMonitoringServer(
 
     /** The dashboard and its API once more, for a web server of the program. */
     mount(place: MountPlace): Promise<MountedDashboard> {
+      const machine = machineViews.get(settings)
       return mountDashboard(place, {
+        sharedSessions: machine && createSharedSessions(machine.directory),
         env,
         views: management,
         pageFolder,

@@ -9,6 +9,8 @@ export interface MachineView {
   readonly number: number
   /** The address of the machine for clients. */
   readonly sharedUrl: string
+  /** For temporary files of all its processes. */
+  readonly directory: string
   readonly report: MachineReport
   /** Undefined before the start. */
   readonly callCounts: Readonly<CallCounts> | undefined

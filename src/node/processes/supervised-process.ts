@@ -80,6 +80,10 @@ export class SupervisedProcess implements MachineView {
     return this.#assignment.number
   }
 
+  get directory(): string {
+    return this.#assignment.directory
+  }
+
   get settings(): Settings {
     return this.#own.settings
   }

@@ -1,0 +1,70 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import fc from 'fast-check'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { filesOf } from '../machine-files.ts'
+import { CallJournal, readJournal } from './journal.ts'
+
+function directory(): string {
+  const made = mkdtempSync(join(tmpdir(), 'journal-'))
+  onTestFinished(() => rmSync(made, { recursive: true, force: true }))
+  return made
+}
+
+function rethrow(error: unknown): never {
+  throw error
+}
+
+describe('the journal of calls', () => {
+  it('tells calls that began here from those that were handed over, and from those that waited', () => {
+    const files = filesOf(directory(), 1)
+    const journal = new CallJournal(files, rethrow)
+    const stream = journal.openStream('1-a')
+    journal.begin(stream, 3)
+    journal.handOver(stream, 1, { processId: 2, number: 7 })
+    journal.close()
+
+    const fateOf = readJournal(files)
+
+    expect([1, 2, 3, 4].map((seq) => fateOf('1-a', seq))).toEqual([
+      { processId: 2, number: 7 },
+      'not_begun',
+      'maybe_begun',
+      'not_begun',
+    ])
+    expect(fateOf('1-other', 4)).toBe('maybe_begun')
+  })
+
+  it('never denies a call that has begun, however much it has forgotten', () => {
+    const folder = directory()
+    let id = 0
+    const calls = fc.array(fc.tuple(fc.nat(1), fc.integer({ min: 1, max: 30 })), { maxLength: 25 })
+    const holds = fc.property(calls, (begun) => {
+      const files = filesOf(folder, ++id)
+      const journal = new CallJournal(files, rethrow, 4)
+      const streams = [journal.openStream('t0'), journal.openStream('t1')] as const
+      for (const [index, seq] of begun) journal.begin(streams[index as 0 | 1], seq)
+      journal.close()
+
+      const fateOf = readJournal(files)
+
+      for (const [index, seq] of begun) expect(fateOf(`t${index}`, seq)).toBe('maybe_begun')
+      expect(fateOf('t0', 31)).toBe('not_begun')
+    })
+    fc.assert(holds, { numRuns: 30 })
+  })
+
+  it('proves nothing once it could not be written', () => {
+    const folder = directory()
+    const files = { journal: join(folder, 'calls'), olderJournal: join(folder, 'missing', 'older') }
+    const failures: unknown[] = []
+    const journal = new CallJournal(files, (error) => failures.push(error), 2)
+    const stream = journal.openStream('t')
+
+    for (const seq of [1, 2, 3]) journal.begin(stream, seq)
+
+    expect(failures).toHaveLength(1)
+    expect(readJournal(files)('t', 3)).toBe('maybe_begun')
+  })
+})
