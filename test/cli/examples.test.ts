@@ -12,7 +12,7 @@ import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
 /** They run until they are told to stop, or have a test of their own. */
 const ELSEWHERE =
-  /^(?:audit (?:prove|check|revert)|server|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|debug (?!bundle)\S+)(?: |$)/
+  /^(?:audit (?:prove|check|revert)|server|run|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|debug (?!bundle)\S+)(?: |$)/
 /** Where there is nothing to acknowledge, and nobody is behind a URL, that is the answer. */
 const MAY_FAIL = new Map([
   ['act', /Nothing can be changed through/],

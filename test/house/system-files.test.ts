@@ -12,6 +12,8 @@ const LISTED = [
   'src/cli/commands.ts',
   'src/index.ts',
   'src/wire/index.ts',
+  // It checks every setting that lists nodes.
+  'src/node/processes/process-settings.ts',
 ]
 /** They use a system as any program does. */
 const USERS = {

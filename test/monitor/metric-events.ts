@@ -313,6 +313,8 @@ export const METRIC_EVENTS: Readonly<Record<string, string | Readonly<Record<str
   proposal_frames_ignored: 'a proposal',
   hub_links: 'hubs are used',
   hub_events: 'hubs are used',
+  machine_restarts: 'the node runs with --processes',
+  machine_calls: 'the node runs with --processes',
   raft_is_leader: 'a member is elected',
   raft_term: 'a member is elected',
   raft_leader_changes: 'a member is elected',

@@ -312,6 +312,10 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   },
   'a key is set': { file: 'test/raft/coordination.test.ts', text: 'mpreg_coordination_keys' },
   'hubs are used': { file: 'test/fabric/hub-processes.long.test.ts', text: 'mpreg_hub_links' },
+  'the node runs with --processes': {
+    file: 'test/processes/machine.long.test.ts',
+    text: 'mpreg_machine_restarts_total',
+  },
   'a transaction': { file: 'test/ledger/node.test.ts', text: 'mpreg_ledger_height' },
   'a refused transaction': {
     file: 'test/ledger/node.test.ts',

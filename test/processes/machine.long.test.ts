@@ -1,9 +1,11 @@
+import { once } from 'node:events'
 import { existsSync, renameSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, connectCluster, ResultUnknownError } from '../../src/client-node.ts'
 import { createNode } from '../../src/node/index.ts'
+import { machineRepeat } from '../../src/wire/index.ts'
 import { mpreg, startMpreg } from '../support/run-mpreg.ts'
 import { killUnderLoad } from './killed-process.ts'
 import { Load } from './load.ts'
@@ -119,6 +121,17 @@ describe('a killed process', () => {
     await killUnderLoad(machine, client, machine.pids.find((pid) => pid !== entry) as number)
     await machine.served(4)
     await killUnderLoad(machine, client, entry)
+
+    await machine.served(5)
+    const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: machine.url })
+    const { nodes } = JSON.parse(stdout) as { nodes: { monitoring_url: string }[] }
+    const texts = await Promise.all(
+      nodes.map(async ({ monitoring_url: url }) =>
+        (await fetch(`${url}/metrics/prometheus`)).text(),
+      ),
+    )
+    expect(texts.join('').match(/^mpreg_machine_restarts_total.* 1$/gm)).toHaveLength(2)
+    expect(texts.join('')).toMatch(/^mpreg_machine_calls_total.*"rescued".* [1-9]\d*$/m)
   })
 
   it('loses no more for a cluster client', async () => {
@@ -128,6 +141,29 @@ describe('a killed process', () => {
     const errors = await killUnderLoad(machine, client, machine.pids[0] as number)
 
     for (const error of errors) expect(error).toBeInstanceOf(ResultUnknownError)
+  })
+
+  it('lets no call be repeated without its ticket', async () => {
+    const machine = await new RunningMachine().served(2)
+    const socket = new WebSocket(machine.url)
+    onTestFinished(() => socket.close())
+    await once(socket, 'open')
+    const errorFor = async (frame: string) => {
+      socket.send(frame)
+      const [{ data }] = (await once(socket, 'message')) as [{ data: Blob }]
+      return JSON.parse(await data.text()).error
+    }
+    const call = '{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"work","args":[1]}]}'
+
+    expect(await errorFor('{"role":"machine-repeat","u":"1"}')).toMatchObject({
+      details: expect.stringContaining('needs request, ticket and seq'),
+    })
+    for (const ticket of ['1-unknown', '2-unknown', 'none']) {
+      expect(await errorFor(machineRepeat('1', ticket, 1, call))).toMatchObject({
+        message: 'Call interrupted',
+      })
+    }
+    expect(existsSync(join(machine.folder, 'ran'))).toBe(false)
   })
 
   it('is named by the doctor if it keeps failing', async () => {
