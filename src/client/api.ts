@@ -10,6 +10,7 @@
  * function may have run: it rejects with `ConnectionLostError`. Calls made while disconnected wait for the connection, up to their timeout.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
+
 import type { Coordination, Env, Presence, ResultStream, Tracer } from '../base/index.ts'
 import type { Connection, DialOptions } from '../transport/browser.ts'
 import type { CommandInit, ProgramName, RawJson, RequestInit, WaitFor } from '../wire/browser.ts'
@@ -19,6 +20,7 @@ import type { Contract } from './contract/contract.ts'
 import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
+import type { Job, SubmitOptions } from './queue/job-api.ts'
 import type { QueueManagement } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
@@ -240,6 +242,14 @@ export interface Client<F = Functions> extends Presence {
     handle: BatchHandler<T>,
     options?: ConsumeBatchOptions,
   ): Consumer
+  /**
+   * Sends a message as a job: the queue keeps what its handler returns, or why it failed. Resolves as `send` does, with a handle to wait for the
+   * result, follow the progress, or cancel the job.
+   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the errors of `call`
+   */
+  submit<R = unknown>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>>
+  /** The handle of a job that any program has submitted. It asks nothing yet. @throws InvalidOptionError */
+  job<R = unknown>(queue: string, id: string): Job<R>
   /** Creates, inspects and controls queues: schedules, dead letters, topic routes. */
   readonly queues: QueueManagement
   /** Values kept beside the code that uses them, and shared by nodes. */

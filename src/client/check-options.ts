@@ -1,4 +1,5 @@
 /** Checks what programs pass to a client. Invalid options are refused before anything is sent. */
+
 import {
   optionRules as is,
   type OptionRule,
@@ -13,6 +14,7 @@ import type { ClusterCallOptions, ClusterClientOptions } from './cluster/cluster
 import type { Contract } from './contract/contract.ts'
 import type { ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions } from './queue/consumer.ts'
+import type { JobWaitOptions, SubmitOptions } from './queue/job-api.ts'
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
@@ -63,6 +65,17 @@ const transaction: OptionRule = {
   // A pool of `pg` would run the statement on any of its connections, outside the transaction.
   holds: (value) => typeof Object(value).query === 'function' && !('idleCount' in Object(value)),
   wanted: 'the connection that runs the transaction, with query(text, values); not a pool',
+}
+const SEND: OptionRules<SendOptions> = {
+  topic: is.text,
+  priority: is.anything,
+  delaySeconds: is.finiteSeconds,
+  orderKey: is.text,
+  replaceKey: is.text,
+  fairKey: is.text,
+  transaction,
+  headers: is.object,
+  messageId: is.text,
 }
 
 const RULES = {
@@ -121,17 +134,13 @@ const RULES = {
     size: is.count,
     waitMs: is.milliseconds,
   } satisfies OptionRules<ConsumeBatchOptions>,
-  send: {
-    topic: is.text,
-    priority: is.anything,
-    delaySeconds: is.finiteSeconds,
-    orderKey: is.text,
-    replaceKey: is.text,
-    fairKey: is.text,
-    transaction,
-    headers: is.object,
-    messageId: is.text,
-  } satisfies OptionRules<SendOptions>,
+  send: SEND,
+  submit: { ...SEND, after: is.list } satisfies OptionRules<SubmitOptions>,
+  result: {
+    signal: is.abortSignal,
+    timeoutMs: is.milliseconds,
+  } satisfies OptionRules<JobWaitOptions>,
+  progress: { signal: is.abortSignal },
   schedule: {
     cron: is.text,
     timeZone: is.text,

@@ -103,6 +103,16 @@ export type { MessageHeaders } from './headers.ts'
 export type { Backoff } from './queue/backoff.ts'
 export type { Batch, BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 export type { ConsumeOptions, Consumer } from './queue/consumer.ts'
+export type { Job, JobId, JobStatus, JobWaitOptions, SubmitOptions } from './queue/job-api.ts'
+export {
+  JobCancelledError,
+  JobError,
+  JobExpiredError,
+  JobFailedError,
+  JobNotFoundError,
+  JobRemovedError,
+} from './queue/job-errors.ts'
+export { JobResultError } from './queue/job-message.ts'
 export type {
   DeadMessage,
   ListedMessage,

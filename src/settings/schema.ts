@@ -453,6 +453,16 @@ const queue = {
     'reliable',
     'Defaults of new queues. `reliable`: long timeouts, and you must create each queue. `standard`, `high-throughput`: the first message also creates one.',
   ),
+  jobOutcomeSeconds: setting(
+    seconds({ min: 1 }),
+    86_400,
+    'How long a queue keeps the result or error of a job that has ended.',
+  ),
+  jobOutcomesMax: setting(
+    integer({ min: 1 }),
+    10_000,
+    'How many of these outcomes each queue keeps. The oldest make room.',
+  ),
 } satisfies Fields
 
 const persistenceSettings = {

@@ -19,6 +19,8 @@ export { journalsOf } from './journal/place.ts'
 export type { KeyValueStore } from './key-value-store.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
+export { JOB_BODY_START } from './postgres/job-schema.ts'
+export type { SharedJob, SharedJobCounts } from './postgres/jobs.ts'
 export type { SharedQueueStore } from './postgres/queues.ts'
 export type {
   Claim,

@@ -118,6 +118,8 @@ export type QueueChange =
   | readonly ['bury', id: number, letter: string]
   /** A dead letter is dropped. */
   | readonly ['forget', id: number]
+  /** A pair of the key-value store that has to change together with messages; null: it is removed. */
+  | readonly ['pair', namespace: string, key: string, value: string | null]
 
 export interface StoredLetter {
   /** That of the message. */

@@ -60,5 +60,13 @@ export {
   NoMajorityError,
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
+export {
+  isOpenJob,
+  JOB_HEADER,
+  JOB_PROGRESS_KEPT,
+  JOB_RESULT_CHARACTERS_MAX,
+  type JobReport,
+  type JobState,
+} from './systems/jobs.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './systems/queue.ts'
 export type { TraceHop } from './trace-context.ts'

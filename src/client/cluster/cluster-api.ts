@@ -130,6 +130,8 @@ type SameAsClient<F> = Pick<
   | 'watchPresence'
   | 'publishWithReply'
   | 'send'
+  | 'submit'
+  | 'job'
   | 'consume'
   | 'consumeBatch'
   | 'queues'

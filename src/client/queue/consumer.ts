@@ -5,12 +5,15 @@
  * A message is handled at least once. It is delivered again if its function threw, if the acknowledgement was lost, or if the node of the queue heard
  * nothing from the client for the visibility timeout of the message: while the function runs, the client extends that time.
  */
+
 import { describeThrown, type Env, type LogScope, withTimeLimit } from '../../base/index.ts'
 import {
   CONSUMER_STOPPED,
   consumerId,
   HandlerTimeoutError,
+  JOB_HEADER,
   type ProgramName,
+  type RawJson,
   RPC_CODES,
   RpcError,
 } from '../../wire/browser.ts'
@@ -21,6 +24,8 @@ import {
   ResultUnknownError,
 } from '../errors.ts'
 import { type Backoff, retryOf } from './backoff.ts'
+import { JobFollowers, lacksJobs } from './job-followers.ts'
+import { JobMessage } from './job-message.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 import { createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
 
@@ -95,6 +100,8 @@ export class QueueConsumer<T> implements Consumer {
   readonly #subscriberId: string
   readonly #extender: WorkExtender
   readonly #stopped = Promise.withResolvers<void>()
+  /** Of running jobs, to learn that they are cancelled. Made for the first job. */
+  #followers: JobFollowers | undefined
   #isStopping = false
   /** Messages that are being handled. */
   #running = 0
@@ -216,37 +223,67 @@ export class QueueConsumer<T> implements Consumer {
       return this.#settle('queue_nack', { ...known, delay_seconds: 0, detail: CONSUMER_STOPPED })
     this.#running++
     this.#open++
-    const message = new HandledMessage({
+    const given = {
       messageId,
       topic: taken.topic,
       payload: taken.payload as T,
       headers,
       attempt,
       createdAt: taken.created_at,
-      reportProgress: (progress) => void this.#noteProgress(messageId, attempt, progress),
-    })
-    const { backoff, retryDelaySeconds = null, timeoutMs } = this.#options
+      reportProgress: (progress: string) => void this.#noteProgress(messageId, attempt, progress),
+    }
+    const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given)
+    const message = job ?? new HandledMessage(given)
+    const { timeoutMs } = this.#options
     const extended = this.#extender.begin(messageId, attempt, timeoutSeconds)
     try {
-      await (timeoutMs === undefined
+      const result = await (timeoutMs === undefined
         ? this.#handle(message)
         : this.#handleWithin(timeoutMs, message))
-      if (this.#handled.push(extended) === 1) queueMicrotask(this.#acknowledge)
+      if (job !== undefined) void this.#complete(job, job.encoded(result), extended)
+      else if (this.#handled.push(extended) === 1) queueMicrotask(this.#acknowledge)
       this.#running--
     } catch (error) {
-      void this.#report(error, message)
-      const retry =
-        backoff && retryOf(backoff, error, message, (mistake) => this.#report(mistake, message))
+      if (job !== undefined) await job.end()
       // The next message waits until this one is back: it may have to go first.
-      await this.#settle('queue_nack', {
-        ...known,
-        delay_seconds: retryDelaySeconds,
-        detail: describeThrown(error).message,
-        ...retry,
-      })
+      if (job?.isWithdrawn !== true) await this.#fail(message, error, job?.hasBadResult === true)
       this.#running--
       this.#end(extended)
     }
+    this.#wake()
+  }
+
+  /** Gives a message back whose function has thrown. Never rejects. @param isFinal another attempt would end in the same way */
+  #fail(message: HandledMessage<T>, error: unknown, isFinal: boolean): Promise<void> {
+    const { backoff, retryDelaySeconds = null } = this.#options
+    void this.#report(error, message)
+    const retry = isFinal
+      ? { requeue: false }
+      : backoff && retryOf(backoff, error, message, (mistake) => this.#report(mistake, message))
+    return this.#settle('queue_nack', {
+      message_id: message.messageId,
+      attempt: message.attempt,
+      delay_seconds: retryDelaySeconds,
+      detail: describeThrown(error).message,
+      ...retry,
+    })
+  }
+
+  #jobOf(message: Omit<QueuedMessage<T>, 'signal'>): JobMessage<T> {
+    const { attempt, messageId } = message
+    this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
+    return new JobMessage(message, this.queue, this.#followers, (progress) =>
+      this.#noteProgress(messageId, attempt, progress),
+    )
+  }
+
+  /** Acknowledges a job with its result. Never rejects. */
+  async #complete(job: JobMessage<T>, result: RawJson, work: Work): Promise<void> {
+    const { attempt, messageId } = job
+    await job.end()
+    if (!job.isWithdrawn)
+      await this.#settle('queue_job_complete', { job_id: messageId, attempt, result })
+    this.#end(work)
     this.#wake()
   }
 
@@ -347,7 +384,7 @@ export class QueueConsumer<T> implements Consumer {
    * @param isRepeated the queue may have counted it before, and its answer was lost
    */
   async #settle(
-    fun: 'queue_ack' | 'queue_nack',
+    fun: 'queue_ack' | 'queue_job_complete' | 'queue_nack',
     kwargs: Readonly<Record<string, unknown>>,
     isRepeated = false,
   ): Promise<void> {
@@ -355,11 +392,16 @@ export class QueueConsumer<T> implements Consumer {
       try {
         const answer = (await this.#ask(fun, kwargs)) as { readonly acknowledged?: boolean }
         if (answer.acknowledged !== false) return
-        if (isRepeated || left < SETTLE_ATTEMPTS) this.#warnUnknown(kwargs.message_id)
-        else this.#warnLate(kwargs.message_id)
+        const id = kwargs.message_id ?? kwargs.job_id
+        if (isRepeated || left < SETTLE_ATTEMPTS) this.#warnUnknown(id)
+        else if (fun === 'queue_job_complete') this.#noteDropped(id)
+        else this.#warnLate(id)
         return
       } catch (error) {
         if (isLost(error)) continue
+        // The job has come to a node of a release without jobs, where it is a message like others.
+        if (fun === 'queue_job_complete' && lacksJobs(error))
+          return this.#settle('queue_ack', { message_id: kwargs.job_id, attempt: kwargs.attempt })
         if (!(error instanceof ClientClosedError)) void this.#report(error)
         return
       }
@@ -394,6 +436,13 @@ export class QueueConsumer<T> implements Consumer {
   #warnLate(messageId: unknown): void {
     this.#log.warn(
       `message ${messageId} of queue ${this.queue} was handled after its visibility timeout, and may be delivered again`,
+    )
+  }
+
+  /** No warning: jobs are cancelled on purpose. */
+  #noteDropped(jobId: unknown): void {
+    this.#log.info(
+      `the result of job ${jobId} of queue ${this.queue} is dropped: the job was cancelled, or its visibility timeout had passed`,
     )
   }
 

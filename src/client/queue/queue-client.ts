@@ -1,4 +1,5 @@
 /** What programs do with queues. It needs nothing but calls, so clients of a node, clients of a cluster and nodes themselves share it. */
+
 import type { Env } from '../../base/index.ts'
 import type { ProgramName } from '../../wire/browser.ts'
 import type { CallOptions, ClientOptions } from '../api.ts'
@@ -6,6 +7,8 @@ import { checkCallback, checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts'
+import type { Job, SubmitOptions } from './job-api.ts'
+import { Jobs } from './job-handle.ts'
 import { createQueueManagement } from './management.ts'
 import type { QueueManagement } from './management-api.ts'
 import { createQueueSender, type SendOptions } from './queue-sender.ts'
@@ -24,6 +27,7 @@ export abstract class QueueClient {
     this.callWith(options, fun, ...args),
   )
   #queues: QueueManagement | undefined
+  #madeJobs: Jobs | undefined
 
   constructor(env: Env, { contract, program }: ProgramOptions) {
     this.checks = contract?.createChecks(env)
@@ -66,6 +70,27 @@ export abstract class QueueClient {
     if (options !== undefined) checkOptions('send', options)
     if (this.checks === undefined) return this.#sendToQueue(queue, payload, options)
     return this.checks.sending(queue, payload, () => this.#sendToQueue(queue, payload, options))
+  }
+
+  async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
+    checkName('the name of a queue', queue)
+    checkOptions('submit', options)
+    const submit = () => this.#jobs.submit(queue, payload, options)
+    const id = await (this.checks?.sending(queue, payload, submit) ?? submit())
+    return this.#jobs.submitted(queue, id)
+  }
+
+  job<R>(queue: string, id: string): Job<R> {
+    return this.#jobs.handle(queue, id)
+  }
+
+  get #jobs(): Jobs {
+    this.#madeJobs ??= new Jobs(
+      this.#env,
+      (options, fun) => this.callWith(options, fun),
+      this.#sendToQueue,
+    )
+    return this.#madeJobs
   }
 
   /** Every new consumer passes here, so that a node can stop its own. */

@@ -125,20 +125,9 @@ export function createQueueSender(call: CallFunction): SendToQueue {
       return new Promise((resolve, reject) => join(queue, { payload: text, resolve, reject }))
     // What was sent before arrives before.
     flush(queue)
-    const { delaySeconds, headers, messageId, orderKey, priority, topic, transaction } = options
-    const ofMessage = {
-      priority,
-      delay_seconds: delaySeconds,
-      order_key: orderKey,
-      replace_key: options.replaceKey,
-      fair_key: options.fairKey,
-      headers,
-    }
-    const given = Object.fromEntries(
-      Object.entries(ofMessage).filter(([, value]) => value !== undefined),
-    )
+    const { messageId, topic, transaction } = options
     const kwargs = {
-      options: given,
+      options: messageOptionsOf(options),
       ...(topic !== undefined && { topic }),
       ...(messageId !== undefined && { message_id: messageId }),
     }
@@ -151,6 +140,20 @@ export function createQueueSender(call: CallFunction): SendToQueue {
     const answer = (await call({ kwargs }, 'queue_send', queue, text)) as SendAnswer
     return new Promise((resolve, reject) => settle(answer, resolve, reject))
   }
+}
+
+/** The `options` of a message, as nodes name them. */
+export function messageOptionsOf(options: SendOptions): Record<string, unknown> {
+  const { delaySeconds, headers, orderKey, priority } = options
+  const ofMessage = {
+    priority,
+    delay_seconds: delaySeconds,
+    order_key: orderKey,
+    replace_key: options.replaceKey,
+    fair_key: options.fairKey,
+    headers,
+  }
+  return Object.fromEntries(Object.entries(ofMessage).filter(([, value]) => value !== undefined))
 }
 
 function settle(

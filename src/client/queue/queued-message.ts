@@ -8,10 +8,12 @@ export interface QueuedMessage<T = unknown> {
   readonly attempt: number
   /** When the queue accepted it, Unix seconds. */
   readonly createdAt: number
-  /** Notes how far the work is, for `queue_info`: any text of up to 1,000 characters. Never throws; what can not be noted is logged. */
+  /** Notes how far the work is, for `queue_info` and for whoever follows its job: any text of up to 1,000 characters. Never throws; what can not be noted is logged. */
   reportProgress(progress: string): void
-  /** Aborts when the `timeoutMs` of the consumer is over: the message goes to others, and the function should end. */
+  /** Aborts when the `timeoutMs` of the consumer is over, or its job is cancelled. The function should end then. */
   readonly signal: AbortSignal
+  /** Of a job: the results of the jobs that it waited for, in the order of `after`. Undefined: the message is no job. */
+  readonly results?: readonly unknown[] | undefined
 }
 
 /** As its consumer gets it. Most functions never ask for the signal, and then none is made. */

@@ -107,6 +107,10 @@ export interface Node extends NamedSystems, Presence {
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T>
   /** Sends a message to a queue, wherever in the fabric that is, as {@link Client.send} does. This node needs no queues of its own. */
   readonly send: Client['send']
+  /** The same for a job, whose result the program can wait for: see {@link Client.submit}. */
+  readonly submit: Client['submit']
+  /** The handle of a job that any program has submitted: see {@link Client.job}. */
+  readonly job: Client['job']
   /**
    * Consumes a queue, wherever in the fabric that is, as {@link Client.consume} does. The consumer begins when the node has started. When the node
    * stops, running handlers get `drainSeconds` to finish, and at least 30 s.

@@ -298,6 +298,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   readonly send: Node['send'] = (...given) => this.#client.send(...given)
 
+  readonly submit: Node['submit'] = (...given) => this.#client.submit(...given)
+
+  readonly job: Node['job'] = (...given) => this.#client.job(...given)
+
   readonly consume: Node['consume'] = (...given) => this.#client.consume(...given)
 
   readonly consumeBatch: Node['consumeBatch'] = (...given) => this.#client.consumeBatch(...given)

@@ -1,4 +1,5 @@
 import { queueEnded } from '../errors.ts'
+import type { KeyValueStore } from '../key-value-store.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
 import type {
   Added,
@@ -34,10 +35,12 @@ export type QueueData = Map<string, QueueState>
 
 export class MemoryQueues implements QueueStore {
   readonly #data: QueueData
+  readonly #keys: KeyValueStore
   #lastId = 0
 
-  constructor(data: QueueData) {
+  constructor(data: QueueData, keys: KeyValueStore) {
     this.#data = data
+    this.#keys = keys
     for (const { letters, messages } of data.values()) {
       for (const message of messages.values()) message.isTaken = false
       for (const part of [messages, letters])
@@ -101,11 +104,14 @@ export class MemoryQueues implements QueueStore {
   }
 
   change(queue: string, changes: readonly QueueChange[]): void {
-    const { letters, messages } = this.#data.get(queue) ?? {
-      letters: new Map(),
-      messages: new Map(),
-    }
+    const of = this.#data.get(queue)
+    if (of === undefined) return
+    const { letters, messages } = of
     for (const change of changes) {
+      if (change[0] === 'pair') {
+        this.#setPair(change[1], change[2], change[3])
+        continue
+      }
       const message = messages.get(change[1])
       if (change[0] === 'forget') letters.delete(change[1])
       if (message === undefined) continue
@@ -149,6 +155,11 @@ export class MemoryQueues implements QueueStore {
     const removed = of.fingerprints.length - left.length
     of.fingerprints = left
     return removed
+  }
+
+  #setPair(namespace: string, key: string, value: string | null): void {
+    if (value === null) this.#keys.remove(namespace, key)
+    else this.#keys.put(namespace, key, value, null)
   }
 
   #find(queue: string): QueueState {

@@ -23,10 +23,11 @@ export function openMemoryStorage(
   data: MemoryData = createMemoryData(),
   check: (call: Call) => void = () => {},
 ): Storage {
+  const keys = createKeyValueMap(data.keys)
   const stores: Stores = {
-    keys: createKeyValueMap(data.keys),
+    keys,
     logs: createLogMap(data.logs),
-    queues: new MemoryQueues(data.queues),
+    queues: new MemoryQueues(data.queues, keys),
   }
   let isClosed = false
 

@@ -5,9 +5,11 @@
  * A message waits (`due` is null), is delayed (`due`, and no `consumers`), with a consumer (`due`, and `consumers`), or dead (`died`). `consumers` is empty
  * while subscribers of the node `owner` have it.
  */
+
 import { createAdds } from './adds.ts'
 import { createChoices } from './choices.ts'
 import { gathered } from './gather.ts'
+import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded } from './keys.ts'
 import type { Query } from './query.ts'
 import type {
@@ -87,6 +89,7 @@ export class PostgresQueueTables {
    */
   readonly choose: ReturnType<typeof createChoices>
   readonly take: Takes['take']
+  readonly jobs: PostgresJobTables
   /** Other nodes hear that a queue may have something for their consumers. */
   readonly wake: Wakes['wake']
   /** Calls the listener with queues that other nodes woke. */
@@ -107,6 +110,7 @@ export class PostgresQueueTables {
     this.#keep = keep
     this.take = take
     this.add = createAdds(query, (replaced) => this.#onReplaced(replaced))
+    this.jobs = new PostgresJobTables(query, cluster)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
     this.#remove = gathered<readonly [queue: number, claim: Claim], SharedRemoved | undefined>({
       weightMax: SETTLED_AT_ONCE,

@@ -1,6 +1,8 @@
 /** The tables in PostgreSQL, in a schema of their own. A change is a further entry of {@link FORMATS}; one that is released stays as it is. */
+
 import type { PoolClient } from 'pg'
 import { StorageError } from '../errors.ts'
+import { JOB_SCHEMA } from './job-schema.ts'
 import { KEY_FUNCTIONS, KEY_TABLES } from './key-schema.ts'
 import { SEND_FUNCTION } from './transaction-schema.ts'
 
@@ -67,6 +69,7 @@ const ADDITIONS: Readonly<Record<string, string>> = {
       PRIMARY KEY (namespace, hash)
     )`,
   key_pace: `${KEY_TABLES};${KEY_FUNCTIONS};${SEND_FUNCTION}`,
+  job: JOB_SCHEMA,
 }
 
 /** Any number: nodes that start together make the tables one after another. */

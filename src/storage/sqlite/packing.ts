@@ -55,7 +55,7 @@ export function packCalls(calls: readonly Call[]): Packed {
       numbers.add(repeatKey.text.length, repeatKey.endsMs)
     } else if (method === 'change' && (given as readonly QueueChange[]).every(isRemoval)) {
       numbers.add(REMOVE, placeOf(queue), (given as readonly QueueChange[]).length)
-      for (const [, id] of given as readonly QueueChange[]) numbers.add(id)
+      for (const [, id] of given as readonly QueueChange[]) numbers.add(id as number)
     } else numbers.add(ANYTHING, others.push(call) - 1)
   }
   return { numbers: numbers.all(), text, others }

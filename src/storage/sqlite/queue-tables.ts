@@ -73,6 +73,8 @@ const STATEMENTS = {
   bury: 'INSERT INTO letter (id, queue, death, letter, body) VALUES (?, ?, ?, ?, ?)',
   letters: 'SELECT id, letter, body FROM letter WHERE queue = ? ORDER BY death',
   exhume: 'DELETE FROM letter WHERE id = ? RETURNING body',
+  putPair: 'INSERT OR REPLACE INTO pair (namespace, key, value, expires) VALUES (?, ?, ?, NULL)',
+  removePair: 'DELETE FROM pair WHERE namespace = ? AND key = ?',
   addFingerprint: 'INSERT OR IGNORE INTO fingerprint (queue, ends, text) VALUES (?, ?, ?)',
   pruneFingerprints: 'DELETE FROM fingerprint WHERE queue = ? AND ends <= ?',
   removeFingerprints: `DELETE FROM fingerprint WHERE queue = ?1 AND (ends, text) IN (
@@ -225,6 +227,7 @@ export class SqliteQueueTables implements QueueStore {
       }
       if (change[0] === 'note') this.#sql.note.run(change[1], number, change[2], change[3], 1)
       else if (change[0] === 'bury') this.#bury(number, change[1], change[2])
+      else if (change[0] === 'pair') this.#setPair(change[1], change[2], change[3])
       else this.#sql.exhume.get(change[1])
       at++
     }
@@ -387,11 +390,16 @@ export class SqliteQueueTables implements QueueStore {
 
   /** Ids of messages that were sent together follow one another, and a range of them is removed at once. @returns where it ends */
   #removeRange(changes: readonly QueueChange[], from: number): number {
-    const [, firstId] = changes[from] as QueueChange
+    const firstId = changes[from]?.[1] as number
     let end = from + 1
     while (changes[end]?.[0] === 'remove' && changes[end]?.[1] === firstId + end - from) end++
     this.#remove(firstId, firstId + end - from - 1)
     return end
+  }
+
+  #setPair(namespace: string, key: string, value: string | null): void {
+    if (value === null) this.#sql.removePair.run(namespace, key)
+    else this.#sql.putPair.run(namespace, key, value)
   }
 
   #bury(queue: number, id: number, letter: string): void {

@@ -1,4 +1,5 @@
 /** The queues of a running node, and how they join the fabric. */
+
 import type { Caller } from '../../rpc/index.ts'
 import type { NodeStorage } from '../../storage/index.ts'
 import type {
@@ -11,6 +12,7 @@ import type {
   Unfinished,
 } from '../../system/index.ts'
 import type { QueueObserver } from './core/queue-state.ts'
+import type { NodeJobs } from './jobs/node-jobs.ts'
 import { JoinedQueues } from './joined-queues.ts'
 import type { NodeQueues } from './local/node-queues.ts'
 import { Claims } from './merging/claims.ts'
@@ -36,6 +38,8 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
   readonly meter: (QueueObserver & SystemMeter) | undefined
   readonly functions: readonly SystemFunction[] | undefined
   readonly #offers: QueueOffers
+  /** Undefined: this node has no queues. */
+  readonly #jobs: NodeJobs | undefined
   /** Undefined: this node has no queues, or shares them with others in a database. */
   readonly #claims: Claims | undefined
   /** Undefined before the start. */
@@ -76,7 +80,7 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
     )
     this.api = queues
     this.#offers = new QueueOffers(settings, queues, this.#claims)
-    this.functions =
+    const served =
       queues &&
       own?.queueFunctions({
         host,
@@ -85,6 +89,8 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
         claims: this.#claims,
         asked: (...consumer) => this.#watch?.asked(...consumer),
       })
+    this.functions = served?.functions
+    this.#jobs = served?.jobs
   }
 
   restore(): void | Promise<void> {
@@ -122,6 +128,7 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
     const { env, events, nodeId } = this.#host
     const queues = this.api
     await this.#joined?.absent.restore()
+    this.#jobs?.start()
     if (queues === undefined || events === undefined || this.#own === undefined) return
     this.#watch = new this.#own.ConsumerWatch({
       clock: env.clock,
@@ -142,6 +149,7 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
   }
 
   drain(): void {
+    this.#jobs?.close()
     this.api?.close()
   }
 

@@ -37,10 +37,19 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
   includedRights: {
     queue_list: ['queue_counts'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
-    queue_receive: ['queue_ack', 'queue_ack_many', 'queue_extend', 'queue_nack', 'queue_progress'],
+    queue_receive: [
+      'queue_ack',
+      'queue_ack_many',
+      'queue_extend',
+      'queue_job_complete',
+      'queue_job_status',
+      'queue_nack',
+      'queue_progress',
+    ],
+    queue_job_submit: ['queue_job_status'],
   },
   whereNone: 'start a node with --enable-queue, or set enable_default_queue',
-  waitingFunctions: ['queue_receive'],
+  waitingFunctions: ['queue_job_status', 'queue_receive'],
   explains: [
     {
       kind: 'queue',

@@ -2,6 +2,7 @@
  * One queue that nodes of a cluster serve together. The database decides what becomes of its messages; a node takes messages only for consumers that
  * want them now.
  */
+
 import type { Cancel } from '../../../base/index.ts'
 import type {
   Claim,
@@ -46,6 +47,7 @@ import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { sendResult } from '../core/send-result.ts'
 import type { HeldMessages, Rejection, StoredMessage } from '../core/stored-message.ts'
 import type { QueueSubscriptionInit } from '../core/subscriptions.ts'
+import { SharedJobs } from '../jobs/shared-jobs.ts'
 import { isFair, NO_KEY } from '../keys/key-options.ts'
 import { SharedFairShare } from '../keys/shared-fair-share.ts'
 import type { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
@@ -95,6 +97,7 @@ export class SharedQueue implements Queue {
   readonly hasPast = true
   readonly shared: SharedView
   readonly operations: MessageOperations
+  readonly jobs: SharedJobs
 
   /** Messages on all nodes, as last observed, and changed here since. */
   #waiting = 0
@@ -156,6 +159,11 @@ export class SharedQueue implements Queue {
       room: () => this.#room,
       changed: (waiting, dead) => this.#operated(waiting, dead),
       letterRow: (sent) => this.#letterRow(sent),
+    })
+    this.jobs = new SharedJobs(this.#state, init.store.jobs, {
+      number: init.number,
+      acknowledge: this.durably.acknowledge,
+      changed: () => this.changed(),
     })
     this.shared = {
       id: init.id,
@@ -221,7 +229,10 @@ export class SharedQueue implements Queue {
 
   async noteProgress(id: string, consumer: string, text: string, attempt?: number) {
     checkProgress(this.name, text)
-    return this.#store.note(this.number, this.#claimOf(id, consumer, attempt), consumer, text)
+    const claim = this.#claimOf(id, consumer, attempt)
+    const isNoted = await this.#store.note(this.number, claim, consumer, text)
+    if (isNoted) await this.jobs.progressed(id, text)
+    return isNoted
   }
 
   // --- calls that would block ---
@@ -289,7 +300,8 @@ export class SharedQueue implements Queue {
   }
 
   async purge(sentUntil?: number): Promise<number> {
-    const removed = await this.#store.purge(this.number, sentUntil)
+    const blocked = await this.jobs.removeBlocked()
+    const removed = blocked + (await this.#store.purge(this.number, sentUntil))
     this.#waiting = 0
     this.#state.log.info(`queue purged name=${this.name} messages=${removed}`)
     // Others of a key may have waited for what was removed.
@@ -355,6 +367,7 @@ export class SharedQueue implements Queue {
     this.#state.isClosed = true
     this.#cancelPause?.()
     this.#state.receivers.close()
+    this.jobs.close()
     return this.#waiting + this.#inFlight
   }
 
@@ -364,6 +377,7 @@ export class SharedQueue implements Queue {
   serve(): void {
     const { isClosed, isHeld, isPaused, log, receivers } = this.#state
     this.#serveCalls++
+    this.jobs.look()
     if (this.#isServing || isClosed || isPaused || isHeld) return
     if (receivers.size === 0 && !this.#canPush) return
     this.#isServing = true
@@ -399,6 +413,7 @@ export class SharedQueue implements Queue {
     this.#state.isPaused = state.isPaused
     this.#isAtLimit = false
     this.#pushed.expire()
+    this.jobs.look()
     // For messages of which this node got no notice.
     if (this.#waiting > state.delayed) this.serve()
     void this.#removeOld().catch(() => {})
@@ -797,6 +812,7 @@ export class SharedQueue implements Queue {
     const [states, notes] = await Promise.all([
       this.#store.list(this.number),
       this.#store.notes(this.number, NOTES_LISTED),
+      this.jobs.refresh(),
     ])
     for (const state of states) this.observed(state)
     await this.#fairShare?.look(this.#waiting - this.#delayed)

@@ -2,6 +2,7 @@
  * The queues that the nodes of a cluster serve together. Each node looks again and again at what queues there are, and has one object for each; what
  * its own calls change it sees at once.
  */
+
 import type { Cancel, Clock, LogScope } from '../../../base/index.ts'
 import type { SharedQueueState, SharedSchedule, SharedStorage } from '../../../storage/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
@@ -25,6 +26,7 @@ import {
 } from '../core/config.ts'
 import { SharedQueueError } from '../core/errors.ts'
 import { sendResult } from '../core/send-result.ts'
+import { OUTCOME_CHARACTERS_MAX, OUTCOME_LIMITS } from '../jobs/job-store.ts'
 import { changesOf, durableQueues, EVERYTHING } from '../local/durable-queues.ts'
 import { digestOf, publicationId } from '../local/publication-key.ts'
 import {
@@ -219,6 +221,8 @@ class SharedQueues {
     })
     this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
     this.#cancels.add(env.timers.every(TIDY_MS, () => void shared.tidy().catch(() => {})))
+    this.#cancels.add(env.timers.every(TIDY_MS, () => void this.#reviewJobs()))
+    void this.#reviewJobs()
     void this.#watch()
   }
 
@@ -255,6 +259,21 @@ class SharedQueues {
       void this.#watch()
     })
     this.#cancels.add(cancel)
+  }
+
+  /** Drops old outcomes, and finds the jobs that other nodes have blocked. What fails now is done the next time. */
+  async #reviewJobs(): Promise<void> {
+    const { outcomes = OUTCOME_LIMITS } = this.#config
+    try {
+      const found = await this.#store.jobs.tidy({
+        ...outcomes,
+        charactersMax: OUTCOME_CHARACTERS_MAX,
+      })
+      const counts = new Map(found.map((one) => [one.queue, one]))
+      for (const { jobs, number } of this.#queues.values()) await jobs.review(counts.get(number))
+    } catch (error) {
+      if (!this.#isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)
+    }
   }
 
   /** One look after another: an older one must not undo what a newer one found. */

@@ -113,6 +113,7 @@ export class Acknowledgements {
     const stored = this.#find(messageId, subscriberId, attempt)
     if (stored === undefined) return false
     this.#state.progress.set(stored, subscriberId, text)
+    this.#state.jobs.progressed(stored.message, text)
     return true
   }
 

@@ -1,4 +1,5 @@
 /** The defaults of queues, and the checks of their options. */
+
 import { type OptionRule, optionRules } from '../../../base/index.ts'
 import {
   type ConcreteQueueOptions,
@@ -9,6 +10,7 @@ import {
   type QueueMessageGuarantee,
   type QueueSendOptions,
 } from '../../../wire/index.ts'
+import type { OutcomeLimits } from '../jobs/job-store.ts'
 import { announcedKeys } from '../keys/key-options.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
 
@@ -19,6 +21,8 @@ export interface QueuesConfig {
   /** Sending to a queue that does not exist makes it. */
   readonly autoCreate: boolean
   readonly queuesMax: number
+  /** Default: those of the settings of a node. */
+  readonly outcomes?: OutcomeLimits | undefined
 }
 
 const QUEUE: QueueConfig = {

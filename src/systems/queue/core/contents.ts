@@ -57,10 +57,12 @@ export class Contents {
 
   /** Removes a message that waits. */
   remove(stored: StoredMessage): void {
-    const { journal, messages } = this.#state
+    const { isTransferring, jobs, journal, messages } = this.#state
     this.#pending.remove(stored)
     messages.delete(stored.message.message_id)
     journal?.record(['remove', stored.order])
+    if (isTransferring) jobs.transferred(stored.message)
+    else jobs.left(stored.message, 'removed', stored.attempt)
   }
 
   /** In the order of delivery (of a fair queue: as if all had one key), delayed ones last; as many as `bytesMax` bytes hold. @throws QueueMessageTooLargeError for less than the first */
@@ -88,12 +90,13 @@ export class Contents {
    * @returns how many. @throws StorageError (by way of the promise)
    */
   async purge(sentUntil = Number.POSITIVE_INFINITY): Promise<number> {
-    let removed = this.#removeAll(sentUntil)
+    let removed = this.#state.jobs.removeBlocked() + this.#removeAll(sentUntil)
     if (this.#store !== undefined) {
       removed += await this.#store.purge()
       // What was on its way from the store has come meanwhile.
       await this.#store.backlog.fetching
       removed += this.#removeAll(sentUntil)
+      this.#state.jobs.tidy()
       await this.#state.journal?.written()
     }
     this.#state.log.info(`queue purged name=${this.#state.name} messages=${removed}`)

@@ -2,6 +2,7 @@
  * Accepts messages into a queue: new ones, dead letters that are redriven, and those of another queue that moves here. A durable queue stores a
  * message first and enqueues it when that is done. Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
  */
+
 import type { Added, Outcome } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
@@ -13,6 +14,7 @@ import {
   type QueueSendResult,
   type RawJson,
 } from '../../../wire/index.ts'
+import { isJob } from '../jobs/job-store.ts'
 import type { Replacements } from '../keys/replacements.ts'
 import type { DuplicateKeys, MessageStore } from '../storage/message-store.ts'
 import { sendOptions } from './config.ts'
@@ -165,7 +167,7 @@ export class Enqueuer {
       const number = deadLetters.remove(message.message_id) ?? 0
       if (this.#store === undefined) {
         counts.messages_redriven++
-        this.#lifecycle.enqueue(message, this.#nextOrder++, 0)
+        this.#enter(message, undefined, 0)
         redriven++
         continue
       }
@@ -267,12 +269,23 @@ export class Enqueuer {
     const { delay_seconds: delay } = message.options
     counts.messages_sent++
     observer?.sent(name, message)
-    if (added === undefined) this.#lifecycle.enqueue(message, this.#nextOrder++, delay)
-    else if (added.isKept && !this.#state.isClosed) {
-      this.#lifecycle.enqueue(message, added.id, delay)
-      this.#store?.limitMemory(message)
-    }
+    this.#enter(message, added, delay)
     return sendResult(env.clock, message.message_id, null, clusterIds)
+  }
+
+  /** An accepted message begins to wait: in memory, or in the store only. */
+  #enter(message: QueueMessage, added: Added | undefined, delaySeconds: number): void {
+    const { isClosed, jobs, journal } = this.#state
+    if (isClosed && added !== undefined) return
+    if (!jobs.admits(message)) {
+      if (added?.isKept === true) journal?.record(['remove', added.id])
+      else if (added !== undefined) this.#store?.backlog.remove(added.id)
+      return
+    }
+    jobs.entered(message, added?.id)
+    if (added?.isKept === false) return
+    this.#lifecycle.enqueue(message, added?.id ?? this.#nextOrder++, delaySeconds)
+    this.#store?.limitMemory(message)
   }
 
   // --- storing ---
@@ -333,9 +346,11 @@ export class Enqueuer {
   }
 
   /** No message is before it, and nothing has to be remembered of it when it has been consumed. */
-  #isFirst({ fingerprint, message: { options } }: Accepted): boolean {
+  #isFirst({ fingerprint, message }: Accepted): boolean {
+    const { options } = message
     return (
       fingerprint === undefined &&
+      !isJob(message) &&
       options.delay_seconds === 0 &&
       (options.order_key ?? null) === null &&
       this.waiting === 0
@@ -412,7 +427,7 @@ export class Enqueuer {
   #requeue(message: QueueMessage, added: Added | undefined): boolean {
     if (added === undefined) return false
     this.#state.counts.messages_redriven++
-    if (added.isKept && !this.#state.isClosed) this.#lifecycle.enqueue(message, added.id, 0)
+    this.#enter(message, added, 0)
     return true
   }
 }

@@ -1,5 +1,8 @@
 /** What the parts of a {@link LocalQueue} share: its messages, and what decides whether they are delivered now. */
+
 import { TransientMap } from '../../../base/index.ts'
+import { JobRecords } from '../jobs/job-records.ts'
+import { OUTCOME_LIMITS, type OutcomeLimits } from '../jobs/job-store.ts'
 import { FairShare } from '../keys/fair-share.ts'
 import { isFair } from '../keys/key-options.ts'
 import { ErrorCounts } from '../observability/error-counts.ts'
@@ -14,6 +17,7 @@ import type { StoredMessage } from './stored-message.ts'
 export interface LocalQueueInit extends QueueInit {
   /** Default: its messages are in memory only. */
   readonly place?: QueuePlace | undefined
+  readonly outcomeLimits?: OutcomeLimits | undefined
 }
 
 export class LocalQueueState extends QueueState {
@@ -29,6 +33,7 @@ export class LocalQueueState extends QueueState {
   /** Undefined: the queue does not serve keys in turn. */
   readonly fairShare: FairShare | undefined
   readonly progress: ProgressNotes
+  readonly jobs: JobRecords
 
   /** Messages are being moved to the queue of another node, and none is delivered. */
   isTransferring = false
@@ -39,13 +44,14 @@ export class LocalQueueState extends QueueState {
 
   constructor(init: LocalQueueInit) {
     super(init)
-    const { config, env, name, place } = init
+    const { config, env, name, outcomeLimits: limits = OUTCOME_LIMITS, place } = init
     this.deadLetters = new DeadLetters(name, config.dead_letters_max)
     this.journal = place && new Journal(env, name, place)
     this.rounds = new RoundScheduler(env.timers, place !== undefined)
     this.limits = new DeliveryLimits(name, config, env, this.rounds)
     this.fairShare = isFair(config) ? new FairShare(env, config, this.rounds) : undefined
     this.progress = new ProgressNotes(env.clock)
+    this.jobs = new JobRecords({ env, name, limits, place, journal: this.journal })
   }
 
   /** Whether nothing is delivered for now, whatever waits. */

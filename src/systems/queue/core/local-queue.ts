@@ -4,6 +4,7 @@
  * The way of a message: {@link Enqueuer} accepts it, {@link PendingMessages} keeps it until {@link DeliveryRounds} finds a consumer, and
  * {@link MessageLifecycle} delivers it and ends it. A durable queue works the same way, and has a {@link MessageStore} besides.
  */
+
 import type {
   DeadLetter,
   HeldByKey,
@@ -17,6 +18,8 @@ import type {
   ReceivedQueueMessage,
   WaitingQueueMessage,
 } from '../../../wire/index.ts'
+import type { JobStore } from '../jobs/job-store.ts'
+import { LocalJobs } from '../jobs/local-jobs.ts'
 import { hasKeyLimits } from '../keys/key-options.ts'
 import { Replacements } from '../keys/replacements.ts'
 import type { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
@@ -53,6 +56,7 @@ export class LocalQueue implements Queue {
   readonly #contents: Contents
   readonly moves: MessageTransfer
   readonly operations: MessageOperations
+  readonly jobs: JobStore
   readonly hasPast: boolean
   readonly #startedAt: number
 
@@ -103,6 +107,13 @@ export class LocalQueue implements Queue {
       this.#contents,
       this.#enqueuer,
       this.moves,
+    )
+    this.jobs = new LocalJobs(
+      state,
+      this.#lifecycle,
+      this.#acknowledgements,
+      this.#contents,
+      this.#store?.backlog,
     )
     this.hasPast = (place?.messages ?? 0) > 0
     this.#startedAt = env.clock.wall()
@@ -250,7 +261,8 @@ export class LocalQueue implements Queue {
   }
 
   get unfinished(): UnfinishedMessages {
-    const unsaved = this.#store === undefined ? this.#enqueuer.waiting : 0
+    const unsaved =
+      this.#store === undefined ? this.#enqueuer.waiting + this.#state.jobs.blocked.size : 0
     return { delivered: this.#state.limits.inFlight, unsaved }
   }
 
@@ -299,6 +311,7 @@ export class LocalQueue implements Queue {
     this.#state.fairShare?.close()
     receivers.close()
     this.#enqueuer.sends.close()
+    this.#state.jobs.close()
     journal?.close()
     this.#store?.backlog.close()
     return left

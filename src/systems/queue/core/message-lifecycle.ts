@@ -62,8 +62,12 @@ export class MessageLifecycle {
 
   /** A message that was in the store only comes into memory. */
   restore(message: QueueMessage, fetched: FetchedMessage): void {
-    const { env, isTransferring, messages } = this.#state
+    const { env, isTransferring, jobs, journal, messages } = this.#state
     const { ageSeconds, attempt, id, isSuspect, rank } = fetched
+    if (!jobs.admits(message)) {
+      journal?.record(['remove', id])
+      return
+    }
     // While it was in the store only, another message may have got its id.
     const isTaken = messages.get(message.message_id) !== undefined
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
@@ -73,6 +77,7 @@ export class MessageLifecycle {
     const stored = this.create(unique, id, delaySeconds, ageSeconds, rank)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
+    jobs.entered(unique, id)
     if (attempt >= this.#state.deliveriesMax(message)) {
       this.deadLetter(stored, 'Max retries exceeded', 'its node ended before it was acknowledged')
       return
@@ -145,6 +150,7 @@ export class MessageLifecycle {
     limits.begin()
     this.#state.fairShare?.begin(stored)
     this.#pending.begin(stored)
+    this.#state.jobs.changed(stored.message)
     if (stored.early === undefined) journal?.recordDelivery(stored)
   }
 
@@ -241,6 +247,7 @@ export class MessageLifecycle {
     messages.delete(stored.message.message_id)
     if (stored.early === undefined) journal?.record(['remove', stored.order])
     else stored.early.accept()
+    this.#state.jobs.left(stored.message, 'completed', stored.attempt)
     const nowMs = env.clock.monotonic()
     const ms = nowMs - stored.deliveredMs
     counts.messages_acknowledged++
@@ -284,6 +291,7 @@ export class MessageLifecycle {
         : rejection.delaySeconds * 1000
     stored.readyMs = env.clock.monotonic() + delayMs
     journal?.recordRetry(stored, delayMs)
+    this.#state.jobs.changed(message)
     if (log.debugOn) {
       const consumers = deliveries.map(({ subscriber }) => subscriber).join(',')
       log.debug(
@@ -300,6 +308,7 @@ export class MessageLifecycle {
     stored.place = 'gone'
     messages.delete(message.message_id)
     counts.messages_failed++
+    this.#state.jobs.left(message, 'failed', stored.attempt, errorOf({ reason, detail }))
     if (config.enable_dead_letter_queue) {
       const letter = letterOf(stored, reason, detail, env.clock.wall())
       const dropped = deadLetters.add(letter, stored.order)
@@ -314,6 +323,14 @@ export class MessageLifecycle {
         `dead letter queue=${name} id=${message.message_id} reason=${reason} detail=${detail ?? '-'}`,
       )
     this.#state.observer?.failed(name, message, reason)
+    this.#pending.end(stored)
+  }
+
+  /** Removes a message that a consumer has: its job was cancelled. What the consumer reports of it later does not count. */
+  withdraw(stored: StoredMessage): void {
+    this.#removeFromFlight(stored)
+    this.#state.messages.delete(stored.message.message_id)
+    this.#state.journal?.record(['remove', stored.order])
     this.#pending.end(stored)
   }
 

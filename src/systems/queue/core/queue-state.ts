@@ -1,4 +1,5 @@
 /** What every queue has, wherever its messages are: its configuration, its consumers, and what is counted. */
+
 import { copiedText, type Env, type LogScope } from '../../../base/index.ts'
 import {
   type ConcreteQueueOptions,
@@ -10,10 +11,11 @@ import {
   type QueueSendResult,
   RawJson,
 } from '../../../wire/index.ts'
+import type { BlockedJob } from '../jobs/job-store.ts'
 import { isFair, unfairProblem } from '../keys/key-options.ts'
 import { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import { newCounts } from '../observability/statistics.ts'
-import { defaultOptions } from './config.ts'
+import { defaultOptions, sendOptions } from './config.ts'
 import { exceeds, type Sized } from './message-size.ts'
 import { Receivers } from './receivers.ts'
 import { sendResult } from './send-result.ts'
@@ -103,6 +105,19 @@ export class QueueState {
     return exceeds(message, this.messageBytesMax)
       ? `Message has more bytes than could leave its node again (${this.messageBytesMax})`
       : undefined
+  }
+
+  /** Why a job that waits for others is not accepted; undefined: it is. @param blocked such jobs in the queue */
+  blockProblem(blocked: number, { options, payload, topic }: BlockedJob): string | undefined {
+    if (this.isClosed) return 'Queue is closed'
+    const all = sendOptions(this.name, options, this.defaults)
+    const problem = this.sendProblem(blocked, {
+      topic,
+      payload: new RawJson(payload),
+      options: all,
+    })
+    if (problem !== undefined) this.counts.messages_refused++
+    return problem
   }
 
   createMessage(

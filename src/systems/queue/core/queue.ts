@@ -1,4 +1,5 @@
 /** What a queue does for its callers. It has two implementations: {@link LocalQueue} of one node, and {@link SharedQueue} of nodes that share a database. */
+
 import type { SharedService } from '../../../storage/index.ts'
 import type {
   DeadLetter,
@@ -12,6 +13,7 @@ import type {
   RawJson,
   ReceivedQueueMessage,
 } from '../../../wire/index.ts'
+import type { JobStore } from '../jobs/job-store.ts'
 import type { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import type { CountedError } from '../observability/error-counts.ts'
 import type { MessageOperations } from '../operations/message-operations.ts'
@@ -179,6 +181,8 @@ export interface Queue {
   readonly durably: DurableCalls
   /** What operators do to single messages. */
   readonly operations: MessageOperations
+  /** The records of the messages that are jobs. */
+  readonly jobs: JobStore
   /** Ends its work, and what it has in memory only. @returns how many messages had not come to an end */
   close(): number
 }

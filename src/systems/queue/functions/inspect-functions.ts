@@ -1,8 +1,10 @@
 /** Functions that show queues and their messages, and change nothing. */
+
 import { matchesTopicGlob } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../../system/index.ts'
 import { andThen } from '../core/and-then.ts'
+import type { Queue } from '../core/queue.ts'
 import { listedQueues, queueOf } from '../remote/listing.ts'
 import { declare, maxBytes, optional } from './function-parts.ts'
 import type { QueueAccess, QueueFunctionsDeps } from './queue-access.ts'
@@ -18,7 +20,9 @@ export function inspectFunctions(
 ): SystemFunction[] {
   return [
     queueFunction(access, 'queue_info', 'Configuration and counts of a queue.', {}, (queue) =>
-      andThen<void, object | undefined>(queue.shared?.refresh(), () => queues.info(queue.name)),
+      andThen<void, object | undefined>(queue.shared?.refresh(), () =>
+        withJobs(queues.info(queue.name), queue),
+      ),
     ),
     declare(
       'queue_list',
@@ -64,4 +68,10 @@ export function inspectFunctions(
       { returns: 'list[dict]' },
     ),
   ]
+}
+
+/** Only a queue that has blocked jobs or outcomes reports them. */
+function withJobs(info: object | undefined, queue: Queue): object | undefined {
+  const jobs = queue.jobs.summary()
+  return info === undefined || jobs.blocked + jobs.outcomes_kept === 0 ? info : { ...info, jobs }
 }

@@ -7,6 +7,7 @@ export const SETTLING: ReadonlySet<string> = new Set([
   'queue_ack',
   'queue_ack_many',
   'queue_extend',
+  'queue_job_complete',
   'queue_nack',
   'queue_progress',
 ] satisfies (keyof typeof QUEUE_FUNCTIONS)[])

@@ -15,7 +15,7 @@ import type { KnownConsumer } from '../observability/known-consumer.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 
 /** No node has a queue of this name. */
-class QueueNotFoundError extends MpregError {
+export class QueueNotFoundError extends MpregError {
   override readonly name = 'QueueNotFoundError'
   readonly code = 'queue_not_found'
 }

@@ -2,13 +2,16 @@
  * Queues as functions, so that any client can use them, whatever its language and without a library of its own. A node that has queues offers
  * them; a call about a queue of another node is passed on to it ({@link QueueAccess.at}).
  */
+
 import type { SystemFunction } from '../../../system/index.ts'
+import { NodeJobs } from '../jobs/node-jobs.ts'
 import { clusterFunctions } from './cluster-functions.ts'
 import { consumerFunctions } from './consumer-functions.ts'
 import { controlFunctions } from './control-functions.ts'
 import { countFunction } from './count-function.ts'
 import { creationFunctions } from './creation-functions.ts'
 import { inspectFunctions } from './inspect-functions.ts'
+import { jobFunctions } from './job-functions.ts'
 import { mergeFunction } from './merge-function.ts'
 import { QueueAccess, type QueueFunctionsDeps } from './queue-access.ts'
 import { scheduleFunctions } from './schedule-functions.ts'
@@ -16,14 +19,20 @@ import { sendFunctions } from './send-functions.ts'
 import { topicFunctions } from './topic-functions.ts'
 import { transactionFunction } from './transaction-function.ts'
 
-export function queueFunctions(deps: QueueFunctionsDeps): SystemFunction[] {
+/** @returns the functions, and the part of them that works between calls: its node starts and closes it */
+export function queueFunctions(deps: QueueFunctionsDeps): {
+  readonly functions: SystemFunction[]
+  readonly jobs: NodeJobs
+} {
   const { host, queues } = deps
   const access = new QueueAccess(deps)
-  return [
+  const jobs = new NodeJobs(host.env, queues, access)
+  const functions = [
     ...creationFunctions(access, deps),
     ...sendFunctions(host, queues),
     transactionFunction(access),
     ...consumerFunctions(access, deps),
+    ...jobFunctions(access, jobs, deps),
     ...inspectFunctions(access, deps),
     countFunction(access, deps),
     ...controlFunctions(access),
@@ -32,4 +41,5 @@ export function queueFunctions(deps: QueueFunctionsDeps): SystemFunction[] {
     ...clusterFunctions(access, queues),
     mergeFunction(access),
   ]
+  return { functions, jobs }
 }

@@ -45,6 +45,8 @@ export class Replacements {
   stored({ previous }: Added): boolean {
     if (previous === undefined) return false
     if (!previous.isRemoved) return this.#remove({ messageId: previous.name, order: previous.id })
+    const { jobs } = this.#state
+    if (jobs.queued.get(previous.name)?.row === previous.id) jobs.end(previous.name, 'removed')
     this.#state.replaced(previous.name)
     return false
   }

@@ -81,7 +81,8 @@ export function createNodeQueues(
   seen: Pick<NodeQueues, 'asked' | 'faultsOf'>,
   claims: Claims | undefined,
 ): NodeQueues {
-  const preset = QUEUES_PRESETS[settings.queuePreset]
+  const outcomes = { seconds: settings.jobOutcomeSeconds, countMax: settings.jobOutcomesMax }
+  const preset = { ...QUEUES_PRESETS[settings.queuePreset], outcomes }
   const messageBytesMax = roomWithin(
     Math.min(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
   )

@@ -538,7 +538,8 @@ export class LocalQueues {
     const storage = this.#storage
     const clock = this.#storeClock
     const place = storage && clock && { storage, messages, nowMs: clock.nowMs }
-    this.adopt(new LocalQueue({ env, name, config, clusterId, messageBytesMax, observer, place }))
+    const init = { env, name, config, clusterId, messageBytesMax, observer, place }
+    this.adopt(new LocalQueue({ ...init, outcomeLimits: this.#config.outcomes }))
   }
 
   #restoreQueue(stored: StoredQueue, definitions: QueueDefinitions): void {

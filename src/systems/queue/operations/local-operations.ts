@@ -136,7 +136,9 @@ export class LocalOperations implements MessageOperations {
     const { journal, reserved } = this.#state
     for (const id of moved) {
       const stored = reserved.get(id)
-      if (stored !== undefined) journal?.record(['remove', stored.order])
+      if (stored === undefined) continue
+      journal?.record(['remove', stored.order])
+      this.#state.jobs.left(stored.message, 'removed', stored.attempt)
       reserved.delete(id)
     }
     for (const id of unmoved) {

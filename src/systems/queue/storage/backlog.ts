@@ -44,6 +44,8 @@ export class Backlog {
   readonly #cancelSweeps: Cancel | undefined
   /** What the latest fetch met, if that does not pass by itself. */
   #damage: StorageError | undefined
+  /** Messages that were removed by their number, and that a fetch may still bring. */
+  readonly #removed = new Set<number>()
 
   constructor(
     state: LocalQueueState,
@@ -77,6 +79,22 @@ export class Backlog {
       this.#dueMs = dueMs
       this.#setAlarm()
     }
+  }
+
+  /** Removes a message that is in the store only. */
+  remove(id: number): void {
+    const { journal } = this.#state
+    this.size--
+    this.#removed.add(id)
+    journal?.record(['remove', id])
+    // If the write fails, the message stays noted here until a fetch brings it.
+    void journal
+      ?.written()
+      .then(() => this.fetching)
+      .then(
+        () => this.#removed.delete(id),
+        () => {},
+      )
   }
 
   /** Whether a stored message goes before the first one in memory. It is being fetched then. */
@@ -142,11 +160,12 @@ export class Backlog {
 
   async #take(dueBeforeMs: number): Promise<void> {
     const taken = await this.#store.take(this.#state.name, FETCHED_AT_ONCE, dueBeforeMs)
-    this.size -= taken.messages.length
+    const messages = taken.messages.filter(({ id }) => !this.#removed.delete(id))
+    this.size -= messages.length
     this.#next = taken.next
     this.#dueMs = taken.dueMs
     if (this.#state.isClosed) return
-    for (const message of taken.messages) this.#onFetched(message)
+    for (const message of messages) this.#onFetched(message)
     this.#setAlarm()
   }
 

@@ -33,6 +33,8 @@ export class Journal {
   #changes: QueueChange[] = []
   /** Resolves when these changes are written. */
   #writing: Promise<void> | undefined
+  /** Resolves when the changes that were passed to the store last are written. */
+  #passed: Promise<void> | undefined
   /** A caller waits for these changes: the store writes them at once, without waiting for more to share a transaction. */
   #isUrgent = false
   /** Deliveries that are recorded if the messages are still in flight in a moment. */
@@ -84,7 +86,12 @@ export class Journal {
     return this.#writing
   }
 
-  /** The same, blocking the process. @throws StorageError */
+  /** As {@link written}, also for changes that the store is writing already. It does not reject: a failed write is retried. */
+  async flushed(): Promise<void> {
+    await Promise.allSettled([this.#passed, this.#writing && this.written()])
+  }
+
+  /** As {@link written}, blocking the process. @throws StorageError */
   writeNow(): void {
     const batch = this.#changes
     this.#changes = []
@@ -105,6 +112,7 @@ export class Journal {
   async #writeAll(): Promise<void> {
     const batch = this.#changes
     const mayWait = !this.#isUrgent
+    if (batch.length > 0) this.#passed = this.#writing
     this.#changes = []
     this.#writing = undefined
     this.#isUrgent = false

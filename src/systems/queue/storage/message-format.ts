@@ -2,6 +2,7 @@
  * A message of a durable queue as its store has it: what belongs to it in a line of JSON, then its payload as it came. Stores that were taken over
  * from a Python node have messages as that wrote them.
  */
+import { JOB_BODY_START } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   memberStarts,
@@ -11,6 +12,7 @@ import {
   RawJson,
   valueText,
 } from '../../../wire/index.ts'
+import { isJob } from '../jobs/job-store.ts'
 
 type Head = [
   id: string,
@@ -24,7 +26,8 @@ type Head = [
 export function storedText(message: QueueMessage, defaults: ConcreteQueueOptions): string {
   const { created_at, delivery_guarantee, message_id, options, payload, topic } = message
   const given = options === defaults ? 'null' : JSON.stringify(options)
-  return `[${quoted(message_id)},${quoted(topic)},"${delivery_guarantee}",${created_at},${given}]\n${payload.text}`
+  const start = isJob(message) ? JOB_BODY_START : '['
+  return `${start}${quoted(message_id)},${quoted(topic)},"${delivery_guarantee}",${created_at},${given}]\n${payload.text}`
 }
 
 export function messageIn(text: string, defaults: ConcreteQueueOptions): QueueMessage {

@@ -2,9 +2,11 @@
  * What the storage of a node has of its queues besides their messages: options, topic routes and schedules. All calls block the process until it is
  * stored, and throw StorageError when it can not be.
  */
+
 import type { LogScope } from '../../../base/index.ts'
 import { readIntact, type Storage, type StoredQueue } from '../../../storage/index.ts'
 import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../../wire/index.ts'
+import { JOBS } from '../jobs/job-records.ts'
 import type { StoredSchedule } from '../local/schedules.ts'
 import type { TopicRoute } from '../local/topic-routes.ts'
 import { PAUSED } from './message-store.ts'
@@ -35,8 +37,11 @@ export class QueueDefinitions {
     this.#store.queues.define(name, JSON.stringify(config))
   }
 
-  /** Removes a queue with its messages. */
+  /** Removes a queue with its messages and jobs. */
   remove(name: string): void {
+    const jobs = this.#store.keys.list(JOBS, `${name}\n`, 0)
+    const removals = jobs.map(({ key }) => ['pair', JOBS, key, null] as const)
+    if (removals.length > 0) this.#store.queues.change(name, removals)
     this.#store.queues.drop(name)
     for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED])
       this.#store.keys.remove(namespace, name)

@@ -1,0 +1,136 @@
+/** Follows jobs for a client or a consumer. Any number of jobs of a queue share a few calls of `queue_job_status`. */
+import { type Cancel, type Env, isTransientError, LongPolls } from '../../base/index.ts'
+import { isOpenJob, type JobReport, RPC_CODES, RpcError } from '../../wire/browser.ts'
+import { CommandNotFoundError, TooManyPendingError } from '../errors.ts'
+import type { JobId } from './job-api.ts'
+
+export type CallForJobs<More = unknown> = (
+  options: More & {
+    readonly kwargs: Readonly<Record<string, unknown>>
+    readonly timeoutMs?: number
+    readonly idempotent?: boolean
+  },
+  fun: string,
+) => Promise<unknown>
+
+export interface JobListener {
+  /** False: it gets only the last report, that of the end. */
+  readonly wantsChanges: boolean
+  /** The job is known to have existed: then a missing function means that the node of its queue is away, and the wait goes on. */
+  readonly wasSeen: boolean
+  onReport(report: JobReport<unknown>): void
+  /** The job can not be followed any longer. */
+  onError(error: unknown): void
+}
+
+interface Follower {
+  readonly id: string
+  readonly listener: JobListener
+  wasSeen: boolean
+  /** Of the last report; empty: there was none. */
+  version: string
+}
+
+/** Besides the wait of a call: a node that does not know the queue waits 20 s for it. */
+const TIMEOUT_MS = 35_000
+
+export class JobFollowers {
+  readonly #env: Pick<Env, 'log' | 'random' | 'timers'>
+  readonly #call: CallForJobs<{ readonly timeoutMs: number }>
+  /** By queue, while a job of it is followed. */
+  readonly #polls = new Map<string, LongPolls<Follower>>()
+  /** The last call has failed at a node, which is logged once. */
+  #isFailing = false
+
+  constructor(
+    env: Pick<Env, 'log' | 'random' | 'timers'>,
+    call: CallForJobs<{ readonly timeoutMs: number }>,
+  ) {
+    this.#env = env
+    this.#call = call
+  }
+
+  /** Until the job ends, or `listener.onError` is called. @returns stops earlier */
+  follow({ id, queue }: JobId, listener: JobListener): Cancel {
+    const follower = { id, listener, wasSeen: listener.wasSeen, version: '' }
+    const polls =
+      this.#polls.get(queue) ??
+      new LongPolls<Follower>(this.#env, (followers, waitMs) =>
+        this.#poll(queue, followers, waitMs),
+      )
+    this.#polls.set(queue, polls)
+    polls.add(follower)
+    return () => void this.#remove(queue, follower)
+  }
+
+  /** @returns false: it had left before */
+  #remove(queue: string, follower: Follower): boolean {
+    const polls = this.#polls.get(queue)
+    if (polls?.has(follower) !== true) return false
+    polls.delete(follower)
+    if (polls.size === 0) this.#polls.delete(queue)
+    return true
+  }
+
+  async #poll(queue: string, followers: readonly Follower[], waitMs: number): Promise<void> {
+    const kwargs = {
+      queue_name: queue,
+      job_ids: [...new Set(followers.map(({ id }) => id))],
+      wait_seconds: waitMs / 1000,
+      versions: versionsOf(followers),
+    }
+    try {
+      const options = { kwargs, timeoutMs: TIMEOUT_MS, idempotent: true }
+      const reports = (await this.#call(options, 'queue_job_status')) as JobReport<unknown>[]
+      this.#isFailing = false
+      const byId = new Map(reports.map((report) => [report.job_id, report]))
+      for (const follower of followers) this.#pass(queue, follower, byId.get(follower.id))
+    } catch (error) {
+      for (const follower of followers)
+        if (!mayPass(error, follower.wasSeen) && this.#remove(queue, follower))
+          follower.listener.onError(error)
+      if (error instanceof RpcError && this.#polls.has(queue)) this.#warn(queue, error)
+      throw error
+    }
+  }
+
+  #warn(queue: string, { message }: RpcError): void {
+    if (!this.#isFailing)
+      this.#env.log
+        .scope('client.api')
+        .warn(`jobs of queue ${queue} can not be followed, which is tried again: ${message}`)
+    this.#isFailing = true
+  }
+
+  #pass(queue: string, follower: Follower, report: JobReport<unknown> | undefined): void {
+    if (report === undefined || this.#polls.get(queue)?.has(follower) !== true) return
+    const { listener } = follower
+    const isOpen = isOpenJob(report.state)
+    follower.wasSeen = true
+    follower.version = report.version
+    if (!isOpen) this.#remove(queue, follower)
+    if (!isOpen || listener.wantsChanges) listener.onReport(report)
+  }
+}
+
+/** What the followers of each job have seen. An empty version equals none of the queue's, so the answer comes at once. */
+function versionsOf(followers: readonly Follower[]): Record<string, string> {
+  const versions = new Map<string, string>()
+  for (const { id, listener, version, wasSeen } of followers)
+    if (listener.wantsChanges || !wasSeen)
+      versions.set(id, (versions.get(id) ?? version) === version ? version : '')
+  return Object.fromEntries(versions)
+}
+
+/** Whether to ask again. A call fails at the node while the queue's own node or its database is away. */
+function mayPass(error: unknown, wasSeen: boolean): boolean {
+  if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
+    return wasSeen || !lacksJobs(error)
+  return error instanceof TooManyPendingError || isTransientError(error, wasSeen)
+}
+
+/** Whether a call for jobs has failed because the queue is on a node of a release without them. */
+export function lacksJobs(error: unknown): boolean {
+  if (error instanceof CommandNotFoundError) return true
+  return error instanceof RpcError && error.message.includes('it offers no queue_job_')
+}

@@ -1,0 +1,179 @@
+/** Submits jobs, and makes their handles. */
+import { type Cancel, type Env, unlessAborted } from '../../base/index.ts'
+import { InvalidOptionError, isOpenJob, JOB_HEADER, type JobReport } from '../../wire/browser.ts'
+import { checkName, checkOptions } from '../check-options.ts'
+import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
+import type { Job, JobId, JobStatus, JobWaitOptions, SubmitOptions } from './job-api.ts'
+import { jobErrorOf } from './job-errors.ts'
+import { type CallForJobs, JobFollowers } from './job-followers.ts'
+import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
+
+/** As nodes check it. One bad id would fail the call that all handles of a queue share. */
+const JOB_ID = /^[!-~]{1,128}$/
+
+/** What the handles of a client share. */
+export class Jobs {
+  readonly timers: Env['timers']
+  readonly call: CallForJobs
+  readonly followers: JobFollowers
+  readonly #send: SendToQueue
+
+  constructor(env: Env, call: CallForJobs, send: SendToQueue) {
+    this.#send = send
+    this.timers = env.timers
+    this.call = call
+    this.followers = new JobFollowers(env, call)
+  }
+
+  /** @returns the id of the job */
+  async submit(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
+    const { after = [], messageId = null, topic = null } = options
+    for (const job of after) checkJob('each job in the option after', job)
+    if (options.transaction !== undefined) return this.#submitInTransaction(queue, payload, options)
+    const kwargs = {
+      queue_name: queue,
+      payload: payload ?? null,
+      topic,
+      options: messageOptionsOf(options),
+      job_id: messageId,
+      after: after.map((job) => ({ queue_name: job.queue, job_id: job.id })),
+    }
+    const answer = await this.call({ kwargs, idempotent: messageId !== null }, 'queue_job_submit')
+    const { error_message: problem, job_id: id } = answer as {
+      readonly job_id: string
+      readonly error_message: string | null
+    }
+    if (problem !== null) throw new OperationRefusedError(problem)
+    return id
+  }
+
+  submitted<R>(queue: string, id: string): Job<R> {
+    return new JobHandle<R>(this, queue, id, true)
+  }
+
+  handle<R>(queue: string, id: string): Job<R> {
+    checkJob('a job', { queue, id })
+    return new JobHandle<R>(this, queue, id, false)
+  }
+
+  /** The header is all that the database needs to keep a record of the message. */
+  #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
+    if ((options.after?.length ?? 0) > 0)
+      throw new InvalidOptionError(
+        'submit takes either after or transaction: submit a job that waits for others after the commit',
+      )
+    const headers = { ...options.headers, [JOB_HEADER]: '[]' }
+    return this.#send(queue, payload, { ...options, headers })
+  }
+}
+
+class JobHandle<R> implements Job<R> {
+  readonly queue: string
+  readonly id: string
+  readonly #jobs: Jobs
+  /** This client has submitted the job. */
+  readonly #wasSeen: boolean
+
+  constructor(jobs: Jobs, queue: string, id: string, wasSeen: boolean) {
+    this.#jobs = jobs
+    this.queue = queue
+    this.id = id
+    this.#wasSeen = wasSeen
+  }
+
+  async result(options: JobWaitOptions = {}): Promise<R> {
+    checkOptions('result', options)
+    const { signal, timeoutMs } = options
+    const end = Promise.withResolvers<JobReport<unknown>>()
+    const stop = this.#follow(false, end.resolve, end.reject)
+    const cancelTimer =
+      timeoutMs === undefined
+        ? undefined
+        : this.#jobs.timers.after(timeoutMs, () => end.reject(this.#timedOut(timeoutMs)))
+    try {
+      const report = await unlessAborted(end.promise, signal)
+      if (report.state !== 'completed') throw jobErrorOf(this.queue, report)
+      return report.result as R
+    } finally {
+      stop()
+      cancelTimer?.()
+    }
+  }
+
+  async status(): Promise<JobStatus<R>> {
+    const kwargs = { queue_name: this.queue, job_ids: [this.id] }
+    const answer = await this.#jobs.call({ kwargs, idempotent: true }, 'queue_job_status')
+    const [{ attempts, error, progress, result, state, waits_for }] = answer as [JobReport<R>]
+    return {
+      state,
+      attempts,
+      progress: progress.at(-1),
+      result: state === 'completed' ? result : undefined,
+      error: error ?? undefined,
+      waitsFor: waits_for.map(({ job_id, queue_name }) => ({ queue: queue_name, id: job_id })),
+    }
+  }
+
+  async *progress(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<string> {
+    checkOptions('progress', options)
+    /** Only the latest report counts: it has the latest texts. */
+    let latest: JobReport<unknown> | undefined
+    let failure: { readonly error: unknown } | undefined
+    let news = Promise.withResolvers<void>()
+    const onReport = (report: JobReport<unknown>): void => {
+      latest = report
+      news.resolve()
+    }
+    const stop = this.#follow(true, onReport, (error) => {
+      failure = { error }
+      news.resolve()
+    })
+    try {
+      for (let seen = 0; ; ) {
+        await unlessAborted(news.promise, options.signal)
+        news = Promise.withResolvers()
+        if (failure !== undefined) throw failure.error
+        const { progress, progress_count: count, state } = latest as JobReport<unknown>
+        // The count begins again when the node of the queue restarts.
+        const unseen = count < seen ? count : count - seen
+        seen = count
+        if (unseen > 0) yield* progress.slice(-unseen)
+        if (!isOpenJob(state)) return
+      }
+    } finally {
+      stop()
+    }
+  }
+
+  async cancel(reason?: string): Promise<boolean> {
+    if (reason !== undefined) checkName('the reason of cancel', reason)
+    const kwargs = { queue_name: this.queue, job_id: this.id, reason: reason ?? null }
+    const answer = await this.#jobs.call({ kwargs }, 'queue_job_cancel')
+    return (answer as { readonly cancelled: boolean }).cancelled
+  }
+
+  #follow(
+    wantsChanges: boolean,
+    onReport: (report: JobReport<unknown>) => void,
+    onError: (error: unknown) => void,
+  ): Cancel {
+    const listener = { wantsChanges, wasSeen: this.#wasSeen, onReport, onError }
+    return this.#jobs.followers.follow(this, listener)
+  }
+
+  #timedOut(timeoutMs: number): Error {
+    return new RequestTimeoutError(
+      `job ${this.id} of queue ${this.queue} has not ended within ${timeoutMs} ms; it goes on, unless you cancel it`,
+    )
+  }
+}
+
+/** @throws InvalidOptionError */
+function checkJob(what: string, given: Partial<JobId> | undefined): void {
+  const { id, queue } = given ?? {}
+  if (typeof queue === 'string' && queue !== '' && typeof id === 'string' && JOB_ID.test(id)) return
+  const hint = given instanceof Promise ? '; await what submit returns' : ''
+  throw new InvalidOptionError(
+    `${what} needs the name of a queue and an id of 1 to 128 visible ASCII characters, got ${String(queue)} and ${String(id)}${hint}`,
+  )
+}

@@ -1,0 +1,191 @@
+/** Functions for jobs: submit one, ask or wait for its outcome, cancel it, and complete it with a result. */
+import type { Call } from '../../../rpc/index.ts'
+import type { SystemFunction } from '../../../system/index.ts'
+import {
+  encodeJson,
+  JOB_RESULT_CHARACTERS_MAX,
+  type JobReference,
+  type QueueSendOptions,
+  RawJson,
+} from '../../../wire/index.ts'
+import { checkMessageId, isMessageId } from '../core/config.ts'
+import { checkCount, checkSeconds } from '../core/request-checks.ts'
+import { JobArgumentError } from '../jobs/job-errors.ts'
+import { jobReport } from '../jobs/job-store.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import {
+  attempt,
+  consumer,
+  declare,
+  type Given,
+  localOnly,
+  maxBytes,
+  messageOptions,
+  messageTopic,
+  name,
+  optional,
+  parsed,
+} from './function-parts.ts'
+import { type QueueAccess, type QueueFunctionsDeps, QueueNotFoundError } from './queue-access.ts'
+import { queueFunction } from './queue-function.ts'
+
+/** A caller waits no longer at a time: connections on the way may not live for ever. */
+const WAIT_MS_MAX = 20_000
+/** Left of a request's time when its caller stops waiting: the answer must get there. */
+const ANSWER_MS = 1_000
+/** That one call asks for, and that one job waits for. */
+const JOBS_MAX = 1_000
+const REASON_CHARACTERS_MAX = 1_000
+
+export function jobFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: Pick<QueueFunctionsDeps, 'claims' | 'queues'>,
+): SystemFunction[] {
+  return [
+    submitFunction(access, jobs, deps),
+    statusFunction(access, jobs, deps),
+    queueFunction(
+      access,
+      'queue_job_cancel',
+      'Cancels a job that is blocked, waits or runs. It is not delivered again.',
+      { job_id: 'str', reason: optional('str | None', 'why; whoever waits for the job reads it') },
+      (queue, _call, id: string, reason: string | null) =>
+        jobs.cancel(queue, id, (reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)),
+    ),
+    queueFunction(
+      access,
+      'queue_job_complete',
+      'Acknowledges a job, and keeps its result.',
+      {
+        job_id: { type: 'str', doc: 'the id of its message' },
+        result: optional('Any', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`),
+        subscriber_id: consumer,
+        attempt,
+      },
+      async (queue, _call, id: string, result: unknown, by: string, which: number | null) => {
+        const text = encodeJson(result)
+        if (text.length > JOB_RESULT_CHARACTERS_MAX) {
+          const wanted = `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON, and has ${text.length}; return a reference to the data instead`
+          throw new JobArgumentError(queue.name, 'result', wanted)
+        }
+        return { acknowledged: await queue.jobs.complete(id, by, which ?? undefined, text) }
+      },
+      { raw: true },
+    ),
+  ]
+}
+
+function submitFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { claims, queues }: Pick<QueueFunctionsDeps, 'claims' | 'queues'>,
+): SystemFunction {
+  /** Where the preset says so, a job creates its queue as a message does. */
+  async function createIfMissing(queueName: string): Promise<void> {
+    if (await queues.isKnown(queueName, 0)) return
+    if ((access.joined?.absent.of(queueName).length ?? 0) > 0) return
+    if (await queues.changes.create(queueName)) await claims?.claim(queueName)
+  }
+
+  return declare(
+    'queue_job_submit',
+    'Sends a message to a queue as a job, whose outcome the queue keeps.',
+    'dict',
+    {
+      queue_name: name,
+      payload: { type: 'Any', doc: 'the message' },
+      topic: messageTopic,
+      options: messageOptions,
+      job_id: optional('str | None', 'a job whose id the queue knows is not submitted again'),
+      after: optional('list[dict] | None', 'jobs to wait for, each as {queue_name, job_id}'),
+      local_only: localOnly,
+    },
+    async (
+      call: Call,
+      queueName: string,
+      payload: unknown,
+      topic: string | null,
+      options: Given<QueueSendOptions>,
+      id: string | null,
+      after: Given<readonly unknown[]>,
+      isLocal: boolean,
+    ) => {
+      access.checkSender(call)
+      const job = {
+        id: id === null ? null : checkMessageId(queueName, id),
+        topic: topic ?? queueName,
+        payload: new RawJson(encodeJson(payload)),
+        options: parsed(options) ?? {},
+        after: referencesIn(queueName, parsed(after) ?? []),
+      }
+      if (queues.autoCreates && !isLocal) await createIfMissing(queueName)
+      const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after })
+      return access.at(queueName, isLocal, call, kwargs, (queue) => jobs.submit(queue, call, job))
+    },
+    { raw: true },
+  )
+}
+
+function statusFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { queues }: Pick<QueueFunctionsDeps, 'queues'>,
+): SystemFunction {
+  return declare(
+    'queue_job_status',
+    'Reports the state, progress and outcome of jobs. With wait_seconds, it reports only those that have ended or changed, as soon as there is one.',
+    'list[dict]',
+    {
+      queue_name: name,
+      job_ids: { type: 'list[str]', doc: `1 to ${JOBS_MAX}` },
+      wait_seconds: optional('float', `at most ${WAIT_MS_MAX / 1000}`, 0),
+      versions: optional('dict | None', 'by id, the last version seen: another one ends the wait'),
+      max_bytes: maxBytes,
+      local_only: localOnly,
+    },
+    async (
+      call: Call,
+      queueName: string,
+      ids: readonly string[],
+      waitSeconds: number,
+      versions: Readonly<Record<string, string>> | null,
+      bytes: number | null,
+      isLocal: boolean,
+    ) => {
+      if (ids.length === 0 || ids.length > JOBS_MAX || !ids.every(isMessageId))
+        throw new JobArgumentError(queueName, 'job_ids', `a list of 1 to ${JOBS_MAX} ids of jobs`)
+      checkSeconds(queueName, 'wait_seconds', waitSeconds)
+      checkCount(queueName, 'max_bytes', bytes)
+      const leftMs = Math.max(1, Math.min(WAIT_MS_MAX, call.remainingMs() - ANSWER_MS))
+      const waitMs = Math.min(waitSeconds * 1000, leftMs)
+      const request = {
+        ids,
+        waitMs,
+        versions: versions ?? {},
+        bytesMax: access.bytesFor(call, bytes),
+      }
+      try {
+        return await jobs.statusAnywhere(queueName, isLocal, call, request)
+      } catch (error) {
+        if (!(error instanceof QueueNotFoundError) || isLocal || jobs.isStopping) throw error
+        // A node that has just started learns of the queues of others within a moment.
+        if (waitMs > 0 && (await queues.isKnown(queueName, leftMs))) return []
+        if (jobs.isStopping) throw error
+        return ids.map((id) => jobReport(id, 'unknown', { error: error.message }))
+      }
+    },
+  )
+}
+
+/** @throws JobArgumentError */
+function referencesIn(queue: string, given: readonly unknown[]): JobReference[] {
+  const wanted = `a list of at most ${JOBS_MAX} jobs, each as {"queue_name": …, "job_id": …}`
+  if (given.length > JOBS_MAX) throw new JobArgumentError(queue, 'after', wanted)
+  return given.map((one) => {
+    const { job_id: id, queue_name: queueName } = (one ?? {}) as Partial<JobReference>
+    if (typeof queueName !== 'string' || !isMessageId(id))
+      throw new JobArgumentError(queue, 'after', wanted)
+    return { queue_name: queueName, job_id: id }
+  })
+}

@@ -1,0 +1,36 @@
+/** What can be wrong with what is asked of jobs. How a job has ended is an answer and no error. */
+import { MpregError } from '../../../wire/index.ts'
+
+/** The job is on its way to another queue or node. */
+export class JobMovingError extends MpregError {
+  override readonly name = 'JobMovingError'
+  readonly code = 'job_moving'
+
+  constructor(queue: string, id: string) {
+    super(
+      `job ${id} of queue ${queue} is being moved, and was not cancelled; ask again in a moment`,
+    )
+  }
+}
+
+/** An argument of a function for jobs is not what it may be. */
+export class JobArgumentError extends MpregError {
+  override readonly name = 'JobArgumentError'
+  readonly code = 'invalid_job_argument'
+
+  constructor(queue: string, argument: string, wanted: string) {
+    super(`jobs of queue ${queue}: ${argument} must be ${wanted}`)
+  }
+}
+
+/** So many calls wait for jobs of a queue that one more is not taken. */
+export class TooManyJobWaitersError extends MpregError {
+  override readonly name = 'TooManyJobWaitersError'
+  readonly code = 'too_many_job_waiters'
+
+  constructor(queue: string, max: number) {
+    super(
+      `${max} calls wait for jobs of queue ${queue} already; name several jobs in one call, or ask without waiting`,
+    )
+  }
+}
