@@ -119,6 +119,9 @@ export const topCommands: readonly TopCommand[] = [
       schedule:
         'mpreg queue schedule work nightly \'0 3 * * *\' \'{"job":"clean up"}\' --time-zone Europe/Berlin',
       unschedule: 'mpreg queue unschedule work nightly',
+      submit: 'mpreg queue submit work \'{"job":"report"}\' --id report-7',
+      job: 'mpreg queue job work report-7',
+      cancel: 'mpreg queue cancel work report-7 --reason "not needed"',
       purge: 'mpreg queue purge work --yes',
       delete: 'mpreg queue delete work',
     },

@@ -20,6 +20,7 @@ import { listAt, numberAt, objectAt, textAt } from './output/json-value.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
 import { queueTable } from './output/queue-table.ts'
 import { zonedTime } from './output/table.ts'
+import { blockedJobs, declareJobs } from './queue-jobs.ts'
 import { confirmed } from './terminal/confirm.ts'
 
 type ListedFlags = ConnectionFlags & FormatFlags
@@ -91,6 +92,7 @@ export function declareQueueCommands(queue: Command): void {
   declareMessageList(queue, 'peek', 'messages', 10).description(
     'Show the first waiting messages, and leave them in the queue.',
   )
+  declareJobs(queue)
   declareChanges(queue)
   declareSchedules(queue)
   declareMessageList(queue, 'dead-letters', 'dead_letters', 100).description(
@@ -367,6 +369,8 @@ function printLists(info: unknown): void {
   const progress = listAt(info, 'progress')
   const held_by_key = listAt(memberAt(info, 'held_by_key'), 'keys')
   if (held_by_key.length > 0) printBody(JSON.stringify({ held_by_key }), 'table')
+  const blocked_jobs = blockedJobs(info)
+  if (blocked_jobs.length > 0) printBody(JSON.stringify({ blocked_jobs }), 'table')
   if (schedules.length > 0) printBody(JSON.stringify({ schedules }), 'table')
   if (progress.length > 0) printBody(JSON.stringify({ progress }), 'table')
 }

@@ -205,7 +205,7 @@ export function jobPromises(nodes: () => readonly [Node, Node]): void {
     expect(await completed).toEqual({ acknowledged: true })
     await call('queue_ack', { message_id: second.job_id })
     expect(await call('queue_receive', { wait_seconds: 20 })).toMatchObject([
-      { options: { headers: { 'mpreg.job': `[${result},null]` } } },
+      { options: { headers: { 'x-mpreg-job': `[${result},null]` } } },
     ])
   })
 }

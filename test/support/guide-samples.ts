@@ -4,7 +4,7 @@ import path from 'node:path'
 import { root } from '../../scripts/bootstrap.mjs'
 
 /** Their samples run, and print what the guide says. */
-export const GUIDES = ['docs/client.md', 'docs/queues.md', 'docs/cache.md'] as const
+export const GUIDES = ['docs/client.md', 'docs/queues.md', 'docs/jobs.md', 'docs/cache.md'] as const
 
 /** Their samples compile. */
 export const PAGES = [

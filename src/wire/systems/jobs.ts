@@ -5,7 +5,7 @@ import type { RawJson } from '../codec/json.ts'
  * The header that makes a message a job. Its value is a JSON list: the results of the jobs that it waited for. As a header, it passes unchanged
  * through nodes and storage of releases that know no jobs.
  */
-export const JOB_HEADER = 'mpreg.job'
+export const JOB_HEADER = 'x-mpreg-job'
 
 /** Of a result as JSON. At three bytes a character it still fits the narrowest link, that to a Python node. */
 export const JOB_RESULT_CHARACTERS_MAX = 250_000

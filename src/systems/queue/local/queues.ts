@@ -149,6 +149,9 @@ export interface QueuesSnapshot {
     readonly isPaused: boolean
     /** Messages that a limit of their key holds. */
     readonly heldByKey: number
+    readonly jobs_blocked: number
+    readonly job_outcomes_kept: number
+    readonly job_outcomes_dropped: number
   })[]
 }
 
@@ -428,6 +431,7 @@ export class LocalQueues {
         subscriptions: queue.subscriptionCount,
         isPaused: queue.isPaused,
         heldByKey: queue.heldByKey()?.messages ?? 0,
+        ...jobCounts(queue),
         ...queue.statistics(),
       })),
     }
@@ -553,6 +557,11 @@ export class LocalQueues {
   #storeRoutes(name: string): void {
     this.#definitions?.setRoutes(name, this.#routes.of(name))
   }
+}
+
+function jobCounts(queue: Queue) {
+  const { blocked, outcomes_dropped: dropped, outcomes_kept: kept } = queue.jobs.summary()
+  return { jobs_blocked: blocked, job_outcomes_kept: kept, job_outcomes_dropped: dropped }
 }
 
 /** {@link LocalQueues} as programs see them: functions, which may be taken out of their object. */

@@ -135,7 +135,7 @@ function localOutcome(own: Queue, faults: readonly QueueFault[], nodeId: string)
   const info = commands.queueInfo(own.name, nodeId)
   return {
     verdict: 'local',
-    reason: `it is ${place}${own.isPaused ? ', paused' : ''}: ${waiting} messages wait${heldText(own)}, ${inFlight} are in flight, ${dead} are dead${deathsText(own)}${trouble}`,
+    reason: `it is ${place}${own.isPaused ? ', paused' : ''}: ${waiting} messages wait${heldText(own)}, ${inFlight} are in flight, ${dead} are dead${deathsText(own)}${blockedText(own)}${trouble}`,
     next: dead > 0 ? [info, commands.queueDeadLetters(own.name, nodeId)] : [info],
   }
 }
@@ -236,6 +236,17 @@ function heldText(queue: Queue): string {
   })
   const which = named.length === 0 ? 'the queue paces as many keys as it can' : named.join('; ')
   return ` (limits for each key hold ${messages}: ${which})`
+}
+
+/** Jobs that wait for other jobs, with the oldest as an example. */
+function blockedText(queue: Queue): string {
+  const { blocked, waits } = queue.jobs.summary()
+  if (blocked === 0) return ''
+  const [oldest] = waits
+  const [awaited] = oldest?.waits_for ?? []
+  const example =
+    awaited && ` (${oldest?.job_id} by job ${awaited.job_id} of queue ${awaited.queue_name})`
+  return `; blocked by other jobs: ${blocked}${example ?? ''}`
 }
 
 const ERRORS_NAMED = 3

@@ -68,6 +68,8 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
         queue_receivers_waiting: ['Consumers that wait for a message.', 'waiting_receivers'],
         queue_paused: ['1 while the queue is paused and delivers nothing.', 'isPaused'],
         queue_dead_letters: ['Dead letters kept: messages that were given up.', 'dead_letters'],
+        queue_jobs_blocked: ['Jobs that wait for other jobs.', 'jobs_blocked'],
+        queue_job_outcomes: ['Results and errors of jobs that are kept.', 'job_outcomes_kept'],
       }),
       ...perQueue(counterBy, {
         queue_messages_sent: ['Messages accepted.', 'messages_sent'],
@@ -98,6 +100,10 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
         queue_dead_letters_dropped: [
           'Dead letters dropped for newer ones.',
           'dead_letters_dropped',
+        ],
+        queue_job_outcomes_dropped: [
+          'Outcomes of jobs dropped for newer ones before their time.',
+          'job_outcomes_dropped',
         ],
         queue_in_flight_pauses: [
           'Pauses of deliveries because too many messages were unacknowledged.',
