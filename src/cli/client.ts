@@ -20,8 +20,10 @@ import {
   numberParser,
   positiveInteger,
 } from './options/option-values.ts'
+import { type FormatFlags, formatOption, printBody } from './output/body-output.ts'
 import { argumentOf, indentJson, jsonLine } from './output/json-output.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
+import { printPeers } from './output/peer-table.ts'
 import { notice, remark } from './output/remark.ts'
 import { rpcFailureLines } from './output/rpc-failure.ts'
 
@@ -91,13 +93,17 @@ export function declareClientCommands(client: Command): void {
     .option('--scope <scope>', 'how far to look: local, zone, region or global')
     .option('--cluster-id <id>', 'list only peers of this cluster')
     .option('--target-cluster <id>', 'ask a node of this cluster')
+    .addOption(formatOption('json'))
     .addOption(timeoutOption())
-    .action((flags: PeerFlags) =>
+    .action((flags: PeerFlags & FormatFlags) =>
       withClient(flags, async (connected) => {
         const { clusterId, scope } = flags
         const args =
           clusterId === undefined && scope === undefined ? [] : [{ scope, cluster_id: clusterId }]
-        print((await connected.callRaw(callOptions(flags), 'list_peers', ...args)).text)
+        const { text } = await connected.callRaw(callOptions(flags), 'list_peers', ...args)
+        if (flags.format === 'table') printPeers(text)
+        else if (flags.format === 'compact') printBody(text, 'compact')
+        else print(text)
       }),
     )
 

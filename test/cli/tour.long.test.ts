@@ -48,25 +48,29 @@ describe('npm start', () => {
       interval: 200,
     })
     const [, mending = ''] = /healthy again: bin\/mpreg (.+)$/m.exec(tour.stdout) ?? []
-    expect(await mpreg(mending.split(' '))).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('plum'),
-    })
+    expect(mending).toMatch(/^queue receive orders/)
+
+    await tour.printed(/bin\/mpreg monitor status$/m)
+    const env = { MPREG_URL: url, MPREG_MONITORING_URL: dashboard }
+    const outputs = new Map<string, string>()
+    for (const [, line = ''] of tour.stdout.matchAll(
+      /^ {2}bin\/mpreg ((?:client|queue|cache) .+)$/gm,
+    )) {
+      const { code, stdout } = await mpreg(
+        line.replace(/ +#.*/, '').replaceAll("'", '').split(' '),
+        env,
+      )
+      expect({ line, code }).toEqual({ line, code: line.includes('# fails') ? 1 : 0 })
+      outputs.set(line, stdout)
+    }
+    expect(outputs.get('client list-peers --format table')?.split('\n').length).toBeLessThan(15)
+    expect(outputs.get('queue receive orders --max 10')).toContain('plum')
     await vi.waitFor(async () => expect(await problems()).not.toContain('queue_unattended'), {
       timeout: 60_000,
       interval: 200,
     })
     tour.process.kill('SIGTERM')
-    const { code, stderr } = await tour.finished
-    // A busy machine takes so long to start the killed node again that the others report it.
-    const surprises = stderr
-      .split('\n')
-      .filter(
-        (line) =>
-          line !== '' &&
-          !/ALERT \[ERROR\]: Node \S+ of cluster beta vanished without a goodbye$/.test(line),
-      )
-    expect({ code, surprises }).toEqual({ code: 0, surprises: [] })
+    expect(await tour.finished).toMatchObject({ code: 0, stderr: '' })
     expect(states()).toEqual([])
   })
 })

@@ -16,12 +16,13 @@ const GOSSIP_INTERVAL_SECONDS = 0.5
 
 const [name, directory, seed] = process.argv.slice(2) as [TourNode, string, string | undefined]
 try {
-  const node = await createNode({
+  const settings = {
     ...tourSettings(name, directory, await tourChapters()),
     peers: seed === undefined ? [] : [seed],
     gossipInterval: GOSSIP_INTERVAL_SECONDS,
-    logLevel: 'ERROR',
-  })
+  }
+  // The tour kills nodes on purpose, and the others log that. Their lines are in the dashboard, not between those of the tour.
+  const node = await createNode(settings, { logSink: () => {} })
   registerSamples(node, name)
   const stop = () =>
     void node.stop().then(() => {

@@ -66,17 +66,17 @@ export class Tour {
     say(`The nodes stay up until Ctrl-C. In another terminal (any node will do):
 
   export MPREG_URL=${url}
-  bin/mpreg client list-peers
+  bin/mpreg client list-peers --format table
   bin/mpreg client call add 2 40
   bin/mpreg client call shop.price fig --version-constraint '<2'
-  bin/mpreg client call train resnet --locs gpu-7
+  bin/mpreg client call train resnet --locs gpu-7   # fails, and says why
   bin/mpreg client call primes 5000000
   bin/mpreg client call route.to gamma
   bin/mpreg client call rpc_list '{"namespace":"shop"}'
-  bin/mpreg client subscribe 'orders.#' --backlog 600
   bin/mpreg client publish orders.eu.created '{"order":3}' --url ${this.#fabric.urlOf('shop')}
-  bin/mpreg queue receive orders --max 10
+  bin/mpreg client subscribe 'orders.#' --backlog 600 --count 2
   bin/mpreg queue send orders '{"order":5}'
+  bin/mpreg queue receive orders --max 10
 ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg ${command}`)).join('\n')}
 
   export MPREG_MONITORING_URL=${this.#frontMonitoring}
@@ -236,6 +236,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
     } finally {
       say(`  meanwhile stock.of("pear"): ${await load.stop()}`)
     }
+    say('  starting depot and till again, which takes some seconds')
     const returning = performance.now()
     await this.#fabric.start('depot')
     await this.#fabric.start('till')
