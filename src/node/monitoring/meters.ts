@@ -2,7 +2,7 @@
  * What a node measures from its creation on: requests, publications, the links to peers and what became of calls over them, and the history of
  * all that. The parts of the node report here; telemetry.ts draws conclusions from it.
  */
-import type { Env } from '../../base/index.ts'
+import { type Env, SlidingWindow } from '../../base/index.ts'
 import {
   type Caller,
   type CallOutcome,
@@ -22,7 +22,14 @@ import {
   type SystemMeter,
 } from '../../telemetry/index.ts'
 import type { CircuitState } from '../../transport/index.ts'
-import { type Command, errorLine, NODE_QUESTIONS, type RpcRequest } from '../../wire/index.ts'
+import {
+  type Command,
+  errorLine,
+  NODE_QUESTIONS,
+  RPC_CODES,
+  RpcError,
+  type RpcRequest,
+} from '../../wire/index.ts'
 import { Callers } from '../management/calls/callers.ts'
 import { type CallNotes, createCallNotes, SLOW_MS } from '../management/calls/recent-calls.ts'
 import { createFunctionFailures, type FunctionFailures } from './function-failures.ts'
@@ -50,6 +57,8 @@ export class Meters implements RequestObserver {
   readonly calls: CallNotes
   /** Requests that failed, here or on another node. */
   readonly failed: FailureCounts
+  /** Requests of the last five minutes that the caller had no right to make. */
+  readonly forbidden: SlidingWindow
   /** Functions of this node that throw. */
   readonly failures: FunctionFailures
   /** Functions of this node whose calls do not end. */
@@ -91,6 +100,7 @@ export class Meters implements RequestObserver {
     })
     this.calls = createCallNotes(clock)
     this.failed = createFailureCounts(clock)
+    this.forbidden = new SlidingWindow(clock, { windowMs: 5 * 60_000, buckets: 30 })
     this.failures = createFunctionFailures(clock)
     this.hangs = new HangWatch(clock)
     this.federationDecisions = federationConfig.emitFederationMetrics ? {} : undefined
@@ -147,6 +157,7 @@ export class Meters implements RequestObserver {
     this.#tally.settle()
     const measuredMs = hasWaited ? null : durationMs
     this.rpc.record(measuredMs, !isFailed, nowMs)
+    if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) this.forbidden.record()
     this.#callers.ended(fun, caller, measuredMs, isFailed)
     const failure = isFailed ? errorLine(error) : undefined
     this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)

@@ -37,7 +37,7 @@ type LostConnection = Extract<ConnectionEvent, { readonly type: 'connection_lost
 /** How often the links to peers are looked at for their status and round trip. */
 const LINK_LOOK_MS = 5_000
 
-/** Operations in five minutes below which the share that failed says nothing: one mistyped call on a quiet node must not raise an alert. */
+/** Operations in five minutes below which their latency and the share that failed say nothing: one slow or mistyped call on a quiet node must not raise an alert. */
 const JUDGED_OPERATIONS_MIN = 20
 
 /**
@@ -49,15 +49,22 @@ const THROUGHPUT_SAMPLES_MIN = 60
 /** The same for failed operations: two of twenty-two are ten percent, and still two. */
 const JUDGED_FAILURES_MIN = 5
 
-/** Whether there was enough to say that a share of it is too large. */
-function hasEnoughToJudge(monitor: UnifiedMonitor): boolean {
-  const { failures, operations } = outcomesIn(monitor.metrics())
-  return operations >= JUDGED_OPERATIONS_MIN && failures >= JUDGED_FAILURES_MIN
-}
-
-/** As if nothing had failed: what fires on shares ends. */
-function withoutShares(measured: ClusterMeasurements): ClusterMeasurements {
-  return { ...measured, error_rate_percent: 0, health_score: 100 }
+/**
+ * The measurements as alerts judge them. A figure of too few operations counts as good, so that its alert ends.
+ * @param forbidden failures that show a caller without the right: no fault of the node, and any visitor of a page can cause them
+ */
+function judged(
+  measured: ClusterMeasurements,
+  monitor: UnifiedMonitor,
+  forbidden: number,
+): ClusterMeasurements {
+  const outcomes = outcomesIn(monitor.metrics())
+  const operations = outcomes.operations - forbidden
+  const failures = outcomes.failures - forbidden
+  const faultless = { ...measured, error_rate_percent: 0, health_score: 100 }
+  if (operations < JUDGED_OPERATIONS_MIN) return { ...faultless, avg_latency_ms: 0 }
+  if (failures < JUDGED_FAILURES_MIN) return faultless
+  return { ...measured, error_rate_percent: (100 * failures) / operations }
 }
 
 /** Whether the protocol has metrics of a system; others show theirs by their own paths. */
@@ -131,7 +138,7 @@ export class NodeTelemetry {
     const { membership } = fabric
     this.#stops.push(watchVanishedPeers({ env: host.env, membership, alerts, clusterOf, nameOf }))
     performance.onMeasured((measured) =>
-      alerts.check(hasEnoughToJudge(monitor) ? measured : withoutShares(measured)),
+      alerts.check(judged(measured, monitor, this.#meters.forbidden.total())),
     )
     alerts.subscribe('notifier', notify)
     alerts.subscribe('events', ({ alert, type }) => {

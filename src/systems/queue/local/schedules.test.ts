@@ -192,3 +192,25 @@ describe('a recurring message', () => {
     expect(schedules.of('jobs')).toEqual([])
   })
 })
+
+describe('a message of a schedule that can not be enqueued', () => {
+  it('is logged with what follows it', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    const lines: string[] = []
+    const scope = { ...env.log, warn: (line: string) => void lines.push(line) }
+    const schedules = new Schedules({
+      env: { ...env, log: { ...env.log, scope: () => scope } },
+      send: () => sendResult(env.clock, 'id', 'no majority'),
+      store() {},
+    })
+    schedules.add('jobs', nightly)
+
+    await env.advance(DAY_MS)
+
+    expect(lines).toEqual([
+      expect.stringMatching(
+        /nightly due_at=\S+: it is skipped, and the next one is due at \S+; reason=no majority$/,
+      ),
+    ])
+  })
+})

@@ -232,10 +232,13 @@ export class Schedules {
     // Deduplication must not take one for a repetition of another.
     const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
     const done = (result: QueueSendResult): void => {
-      if (!result.success)
-        this.#log.warn(
-          `message not enqueued queue=${queue} schedule=${name} reason=${result.error_message}`,
-        )
+      if (!result.success) {
+        const isOpen = this.#queues.get(queue) === schedules
+        const line = `message not enqueued queue=${queue} schedule=${name} due_at=${headers.due_at}`
+        const reason = `reason=${result.error_message}`
+        if (isOpen) this.#log.warn(`${line}: ${afterSkip(nextMs, this.#nowMs())}; ${reason}`)
+        else this.#log.info(`${line}: the queue has closed on this node; ${reason}`)
+      }
       this.#store(queue, schedules)
     }
     const result = this.#deps.send(queue, schedule, { ...options, headers }, nextMs)
@@ -330,4 +333,11 @@ function isTimeZone(name: string): boolean {
   } catch {
     return false
   }
+}
+
+/** What follows a message that was not enqueued. */
+function afterSkip(nextMs: number | undefined, nowMs: number): string {
+  if (nextMs === undefined) return 'it was the last one of its schedule'
+  if (nextMs <= nowMs) return 'the next one is due, and takes its place'
+  return `it is skipped, and the next one is due at ${new Date(nextMs).toISOString()}`
 }

@@ -1,0 +1,37 @@
+/** What a node with little to do logs as alerts, in virtual time. */
+import { describe, expect, it } from 'vitest'
+import { RpcError } from '../../src/index.ts'
+import { createTestFabric } from '../../src/testing.ts'
+
+/** The alerts after so many calls of each function. */
+async function alertsAfter(calls: Readonly<Record<string, number>>): Promise<string[]> {
+  using fabric = await createTestFabric({ nodes: 1, seed: 1, monitored: true })
+  const { timers } = fabric.env(0)
+  fabric.register(0, 'quick', () => 1)
+  fabric.register(0, 'slow', () => new Promise<void>((resolve) => timers.after(2_000, resolve)))
+  fabric.register(0, 'secret', () => 1, { authorize: () => false })
+  fabric.register(0, 'broken', () => {
+    throw new RpcError({ code: 4001, message: 'out of order', details: null })
+  })
+  for (const [name, count] of Object.entries(calls))
+    for (let made = 0; made < count; made++) await fabric.call(0, name).catch(() => {})
+  await fabric.advance(10_000)
+  return fabric
+    .records(0)
+    .map(({ message }) => message)
+    .filter((message) => message.startsWith('ALERT'))
+}
+
+describe('alerts of a quiet node', () => {
+  it('judge the latency of 20 calls, and not that of 19', async () => {
+    expect(await alertsAfter({ slow: 19 })).toEqual([])
+    expect(await alertsAfter({ slow: 20 })).toEqual([expect.stringContaining('latency in cluster')])
+  })
+
+  it('count calls that fail, and not those that the caller has no right to make', async () => {
+    expect(await alertsAfter({ quick: 32, secret: 6 })).toEqual([])
+    expect(await alertsAfter({ quick: 32, broken: 6 })).toContainEqual(
+      expect.stringContaining('Critical error rate'),
+    )
+  })
+})
