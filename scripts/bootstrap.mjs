@@ -100,7 +100,9 @@ function readPackages(file) {
 
 async function install(onChild) {
   // stderr: the standard output of `mpreg … --json` belongs to its reader.
-  console.error('mpreg: installing dependencies (first run, or the lockfile changed) …')
+  console.error(
+    'mpreg: installing dependencies (first run, or the lockfile changed): about 500 MB, in one to three minutes …',
+  )
   const args = [
     'ci',
     '--include=dev',

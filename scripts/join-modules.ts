@@ -15,17 +15,16 @@ const PLACES = new RegExp(`(["'\`])${PLACE}([^"'\`]+)\\1`, 'g')
 /** How a module names the file of a thread or process: `.ts` in a checkout, `.js` in the package. */
 const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
 
-/** Says what to do on a Node.js that is too old. It exports nothing, and must run before all others. */
+/** Ends the program on a Node.js that is too old. It exports nothing, and must run before all others. */
 const FIRST = 'node-version.js'
+const FOR_BROWSERS = 'client/index'
 
 export async function joinModules(dist: string): Promise<void> {
   const modules = globSync('**/*.js', { cwd: dist, exclude: ['ui/**'] })
   // In dist/, which every build begins by removing: what a failed one left behind must not be published.
   const joined = path.join(dist, '.joined')
   const entries = entriesOf(dist, modules)
-  const beginWithCheck = entries.filter((name) =>
-    readFileSync(path.join(dist, `${name}.js`), 'utf8').includes(FIRST),
-  )
+  const beginWithCheck = exportedEntries().filter((name) => name !== FOR_BROWSERS)
   const bundle = await rolldown({
     input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
     platform: 'node',
@@ -55,13 +54,16 @@ export async function joinModules(dist: string): Promise<void> {
   }
 }
 
-function entriesOf(dist: string, modules: readonly string[]): string[] {
+function exportedEntries(): string[] {
   const { exports } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8')) as {
     exports: object
   }
-  const entries = new Set(['cli/main'])
-  for (const [, name] of JSON.stringify(exports).matchAll(/"\.\/dist\/([^"]+)\.js"/g))
-    entries.add(name as string)
+  const found = JSON.stringify(exports).matchAll(/"\.\/dist\/([^"]+)\.js"/g)
+  return [...new Set(Array.from(found, ([, name]) => name as string))]
+}
+
+function entriesOf(dist: string, modules: readonly string[]): string[] {
+  const entries = new Set(['cli/main', ...exportedEntries()])
   for (const module of modules) {
     const text = readFileSync(path.join(dist, module), 'utf8')
     for (const [, name] of text.matchAll(STARTED_FILES))

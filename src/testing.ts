@@ -17,6 +17,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
+import './node-version.ts'
 import {
   type Api,
   type Client,

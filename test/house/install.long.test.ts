@@ -42,7 +42,7 @@ describe('npm install', () => {
         PATH: `${path.dirname(process.execPath)}${path.delimiter}${process.env.PATH}`,
       }
       const options = { cwd: folder, env }
-      await run(
+      const { stderr } = await run(
         'npm',
         [
           'install',
@@ -50,6 +50,7 @@ describe('npm install', () => {
         ],
         options,
       )
+      expect(stderr).not.toMatch(/allowScripts|EBADENGINE/)
 
       writeFileSync(path.join(folder, 'program.mjs'), program)
       expect((await run('node', ['program.mjs'], options)).stdout).toBe('42\n')

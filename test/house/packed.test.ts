@@ -37,6 +37,12 @@ Object.defineProperty(process, 'version', { value: 'v20.20.2' })
 Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.20.2' } })
 `)}`
 
+const REFUSED = {
+  code: 1,
+  stdout: '',
+  stderr: expect.stringMatching(/^mpreg: needs Node.js 22.18 .*npm install node@24.*\n$/),
+}
+
 /** A real one, where this machine has it. */
 const oldNode = (process.env.PATH ?? '')
   .split(path.delimiter)
@@ -44,7 +50,7 @@ const oldNode = (process.env.PATH ?? '')
   .find(
     (file) =>
       existsSync(file) &&
-      /^v(?:18|20|22)\./.test(spawnSync(file, ['--version'], { encoding: 'utf8' }).stdout),
+      /^v(?:18|20)\./.test(spawnSync(file, ['--version'], { encoding: 'utf8' }).stdout),
   )
 
 /** What several entries export, an error that one entry throws and another one names, and the page that a node serves. */
@@ -165,32 +171,31 @@ describe('the packed package', () => {
     expect(stdout).toBe('')
   })
 
-  it('says in one line what to do on a Node.js that is too old', async () => {
+  it('names no script that npm would warn of, and leaves the checkout as it was', () => {
+    const manifestIn = (folder: string) => readFileSync(path.join(folder, 'package.json'), 'utf8')
+    const { scripts } = JSON.parse(manifestIn(path.join(project.folder, 'node_modules', 'mpreg')))
+    expect(Object.keys(scripts).filter((name) => /^prepare$|install$/.test(name))).toEqual([])
+    expect(manifestIn(project.checkout)).toBe(manifestIn(root))
+  })
+
+  it('ends with one sentence on a Node.js that is too old', async () => {
     const old = { NODE_OPTIONS: OLD_NODE }
-    const refused = node([command, 'server', 'start'], old)
-    await expect(refused).rejects.toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(/^mpreg: needs Node.js 24, .*npm install node@24.*\n$/),
-    })
-    // A program that gets by without what is missing goes on.
-    expect(await node(['program.ts'], old)).toEqual({
-      stdout: '42 function\n',
-      stderr: expect.stringMatching(/^mpreg: needs Node.js 24, .*npm install node@24.*\n$/),
-    })
+    await expect(node([command, 'server', 'start'], old)).rejects.toMatchObject(REFUSED)
+    await expect(node(['program.ts'], old)).rejects.toMatchObject(REFUSED)
   })
 
   it.skipIf(oldNode === undefined)(
-    'says the same on a real one, where nothing that is missing there ends the import first',
+    'does the same on a real one, where nothing that is missing there ends the import first',
     async () => {
       writeFileSync(
         path.join(project.folder, 'imports.mjs'),
-        "import 'mpreg'\nimport 'mpreg/client'\n",
+        "import 'mpreg'\nimport 'mpreg/client'\nimport 'mpreg/testing'\n",
       )
-      const { stderr } = await run(oldNode as string, ['imports.mjs'], {
+      const imported = run(oldNode as string, ['imports.mjs'], {
         cwd: project.folder,
         env: { ...process.env, NODE_OPTIONS: '' },
       })
-      expect(stderr).toMatch(/^mpreg: needs Node.js 24, .*npm install node@24.*\n$/)
+      await expect(imported).rejects.toMatchObject(REFUSED)
     },
   )
 })

@@ -1,7 +1,7 @@
 /**
  * Records that prove that none of them was changed, removed or put elsewhere. Each has a number, and a hash over itself and the hash of the one before.
  */
-import { hash as digest } from 'node:crypto'
+import crypto from 'node:crypto'
 
 /** Before the first record, and after the latest. */
 export interface ChainEnd {
@@ -27,14 +27,14 @@ export function sealed(
 ): { readonly line: string; readonly end: ChainEnd } {
   const no = end.no + 1
   const text = JSON.stringify({ no, ...record, after: end.hash }).slice(0, -1)
-  const hash = digest('sha256', text)
+  const hash = crypto.hash('sha256', text)
   return { line: `${text},"hash":"${hash}"}\n`, end: { no, hash } }
 }
 
 /** The record of a line without its line end; undefined: it is not as it was written. */
 export function unsealed(line: Buffer): ChainedRecord | undefined {
   const text = line.subarray(0, -SEAL_BYTES)
-  const hash = digest('sha256', text)
+  const hash = crypto.hash('sha256', text)
   if (line.subarray(-SEAL_BYTES).toString('latin1') !== `,"hash":"${hash}"}`) return undefined
   try {
     return JSON.parse(line.toString()) as ChainedRecord

@@ -1,5 +1,5 @@
 /** One hash for chained records that follow one another, and proofs that a record is one of them. */
-import { hash } from 'node:crypto'
+import crypto from 'node:crypto'
 import { type MerkleProof, MerkleTree, type Sha256, verifyMerkleProof } from '../../base/index.ts'
 import type { ChainedRecord } from './record-chain.ts'
 
@@ -61,4 +61,4 @@ function treeOf(records: readonly ChainedRecord[]): MerkleTree {
   )
 }
 
-const sha256: Sha256 = (data) => hash('sha256', data)
+const sha256: Sha256 = (data) => crypto.hash('sha256', data)

@@ -1,5 +1,6 @@
 /** Databases that are open for a moment, and statements by name. */
-import { DatabaseSync, type DatabaseSyncOptions, type StatementSync } from 'node:sqlite'
+import type { DatabaseSyncOptions, StatementSync } from 'node:sqlite'
+import { DatabaseSync } from './node-sqlite.ts'
 
 /** Closes the database when the work is done, or has failed. */
 export function withDatabase<T>(

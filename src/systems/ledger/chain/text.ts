@@ -5,7 +5,7 @@
  * a blank after each comma and colon, and everything outside printable ASCII is escaped. JavaScript has no floats without a fraction, so `float(1)` of the
  * wire room stands for `1.0`, and a plain `1` for `1`.
  */
-import { hash } from 'node:crypto'
+import crypto from 'node:crypto'
 import type { Random, Sha256 } from '../../../base/index.ts'
 import {
   canonicalFloat,
@@ -57,10 +57,10 @@ function spacedText(text: string): string {
   return `[${parts.join(', ')}]`
 }
 
-export const sha256: Sha256 = (data) => hash('sha256', data)
+export const sha256: Sha256 = (data) => crypto.hash('sha256', data)
 
 export function hashOf(text: string): string {
-  return hash('sha256', text)
+  return crypto.hash('sha256', text)
 }
 
 /** A random UUID (RFC 9562, version 4). */
