@@ -56,6 +56,20 @@ describe('the processes of a machine', () => {
     expect([...seen.values()]).toEqual(['pages', 'pages'])
   })
 
+  it('answer the calls that wait for another process before a closing web server disconnects a page', async () => {
+    const machine = await new RunningMachine().served(2)
+    await using page = await connect({ url: `ws://127.0.0.1:${machine.webPort}/mpreg` })
+    const work = (count: number) =>
+      Promise.all(Array.from({ length: count }, (_, id) => page.call('work', id)))
+    // The process learns what the function costs.
+    await work(50)
+
+    const [answers] = await Promise.all([work(400), page.call('closeWeb')])
+
+    expect(answers).toHaveLength(400)
+    expect(machine.ran).toHaveLength(450)
+  })
+
   it('share a sign-in to the dashboard on the web server, and its end', async () => {
     const machine = await new RunningMachine({ monitoringToken: 'secret' }).served(2)
     const api = `http://127.0.0.1:${machine.webPort}/admin/mgmt/v1`

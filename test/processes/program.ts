@@ -51,6 +51,7 @@ const web = createServer((_request, response) => {
   )
 })
 node.attach(web, node.settings.monitoringToken === null ? {} : { dashboard: '/admin' })
+node.register('closeWeb', () => void web.close())
 web.listen(0, '127.0.0.1', () => {
   const { port } = web.address() as { port: number }
   console.log(`web ${port} ${process.pid}`)

@@ -18,6 +18,8 @@ export interface OpenSession extends Subscriber {
   readonly connectedAt: number
   /** Its requests that are not answered. */
   readonly inFlight: { readonly size: number }
+  /** In a machine of several processes, further requests may wait here or run in another process. */
+  readonly machineCalls?: { readonly hasDeferred: boolean } | undefined
   /** Gives up its requests, and closes the connection with this reason. */
   disconnect(reason: string): void
 }

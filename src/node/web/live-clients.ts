@@ -30,7 +30,7 @@ export class LiveClients {
     this.#upgrades = network.upgrades(
       { ...connectionLimits(running.host.settings), ...options },
       (connection) => {
-        running.accept(connection)
+        running.accept(connection, 'web')
         // Its token was still being checked when the server closed.
         if (this.#isClosed) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
       },
@@ -63,7 +63,8 @@ export class LiveClients {
         this.#closeIdle(clock.monotonic() >= deadlineMs)
         timers.after(LOOK_MS, look)
       }
-      look()
+      // Not at once: a call that closes the server counts as running only after its first turn.
+      timers.after(0, look)
     })
   }
 
@@ -72,10 +73,11 @@ export class LiveClients {
   }
 
   #closeIdle(isOverdue: boolean): void {
-    for (const { connection, inFlight } of this.#host.sessions) {
+    for (const { connection, inFlight, machineCalls } of this.#host.sessions) {
       if (!this.has(connection.id)) continue
+      const isIdle = inFlight.size === 0 && machineCalls?.hasDeferred !== true
       // By this reason a client knows that its unanswered calls have not run, and may send them elsewhere.
-      if (inFlight.size === 0) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
+      if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
       else if (isOverdue) connection.close(CLOSE_GOING_AWAY, 'the web server stops')
     }
   }

@@ -25,6 +25,7 @@ import { SilentLinks } from '../diagnosis/silent-links.ts'
 import { nodeProblem } from '../placement/node-problem.ts'
 import { RemoteCalls } from '../placement/remote-calls.ts'
 import { RemovedFunctions } from '../placement/removed-functions.ts'
+import type { ClientPort } from '../processes/calls/client-calls.ts'
 import type { MachineCalls } from '../processes/calls/machine-calls.ts'
 import { AdmittedRequests } from '../sessions/admitted-requests.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
@@ -126,11 +127,11 @@ export class RunningFabric {
     this.census = createFabricCensus(env, nodeId, fabric)
   }
 
-  /** Serves a connection that was accepted. @param port whether other processes of the machine listen on it too, if there are any */
-  accept(connection: Connection, port: 'own' | 'shared' = 'shared'): void {
+  /** Serves a connection that was accepted. @param port matters only to the processes of a machine */
+  accept(connection: Connection, port: ClientPort = 'shared'): void {
     const { executor, sessionRecords, sessions, settings } = this.host
     const session = new Session(connection, settings.clusterId, this.#sessionDeps)
-    session.machineCalls = this.machineCalls?.accept(session, port === 'shared')
+    session.machineCalls = this.machineCalls?.accept(session, port)
     sessions.add(session)
     if (connection.identity.role === 'node') connection.receiveUpTo?.(settings.peerMessageBytesMax)
     connection.attach(session)

@@ -17,6 +17,9 @@ import type { CallScheduler } from './call-scheduler.ts'
 import type { CallJournal, CallStream } from './journal.ts'
 import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
 
+/** Where a client has connected: at one process, at the port that they share, or through a web server of the program. */
+export type ClientPort = 'own' | 'shared' | 'web'
+
 /** The session of the client. */
 export interface CallingSession extends RequestSource {
   readonly connection: Connection
@@ -50,12 +53,11 @@ interface Run {
 const LONG_CALL_MS = 250
 
 export class ClientCalls implements CallOrigin {
-  /** Whether the client came by a port that the processes share. */
-  readonly isShared: boolean
   /** Undefined: the client has not said hello. */
   stream: CallStream | undefined
   isClosed = false
   readonly #session: CallingSession
+  readonly #port: ClientPort
   readonly #deps: ClientCallsDeps
   /** `notified`: the client was asked to hold back its requests. `holding`: it does. `refusing`: it can not be asked. */
   #state: 'serving' | 'notified' | 'holding' | 'refusing' = 'serving'
@@ -63,10 +65,19 @@ export class ClientCalls implements CallOrigin {
   /** Unanswered calls that did not run at once: they wait here, or are at other processes. */
   #deferred = 0
 
-  constructor(session: CallingSession, isShared: boolean, deps: ClientCallsDeps) {
+  constructor(session: CallingSession, port: ClientPort, deps: ClientCallsDeps) {
     this.#session = session
-    this.isShared = isShared
+    this.#port = port
     this.#deps = deps
+  }
+
+  /** Whether the client came by a port that the processes share. */
+  get isShared(): boolean {
+    return this.#port !== 'own'
+  }
+
+  get hasDeferred(): boolean {
+    return this.#deferred > 0
   }
 
   get isPeer(): boolean {
@@ -135,7 +146,9 @@ export class ClientCalls implements CallOrigin {
     if (this.stream !== undefined) return
     this.#isMarked = true
     this.stream = journal.openStream(newTicket(processId))
-    this.#session.connection.send(machineWelcome(this.stream.ticket, urls()))
+    // The addresses of the nodes are not public.
+    const shown = this.#port === 'web' ? [] : urls()
+    this.#session.connection.send(machineWelcome(this.stream.ticket, shown))
   }
 
   #repeat({ request: text, seq, ticket }: Frame): void {

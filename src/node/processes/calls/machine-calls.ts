@@ -14,7 +14,12 @@ import type { Assignment } from '../messages.ts'
 import type { SupervisorChannel } from '../supervisor-channel.ts'
 import { CallCosts } from './call-costs.ts'
 import { CallScheduler } from './call-scheduler.ts'
-import { type CallingSession, ClientCalls, type ClientCallsDeps } from './client-calls.ts'
+import {
+  type CallingSession,
+  ClientCalls,
+  type ClientCallsDeps,
+  type ClientPort,
+} from './client-calls.ts'
 import { IncomingLink } from './incoming-link.ts'
 import { CallJournal, readJournal } from './journal.ts'
 import type { CallCounts, Outcome } from './machine-call.ts'
@@ -100,9 +105,8 @@ export class MachineCalls {
     this.#updateLinks()
   }
 
-  /** @param isShared whether the connection came by a port that the processes share */
-  accept(session: CallingSession, isShared: boolean): ClientCalls {
-    const calls = new ClientCalls(session, isShared, this.#clientDeps)
+  accept(session: CallingSession, port: ClientPort): ClientCalls {
+    const calls = new ClientCalls(session, port, this.#clientDeps)
     this.#clients.add(calls)
     return calls
   }
