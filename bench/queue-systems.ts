@@ -12,6 +12,7 @@ import type { QueueClientInput } from './roles/queue-producer.ts'
 export interface QueueSystem {
   /** Messages a second that were sent, received and acknowledged, from the first call to the last acknowledgement. */
   through(input: SendInput): Promise<number>
+  readonly clients: readonly [producer: Role<Producer>, consumer: Role<Consumers>]
   stop(): Promise<void>
 }
 
@@ -39,6 +40,7 @@ async function startClients(
   const consumer = await startRole<Consumers>(role(names[1]), input)
   const producer = await startRole<Producer>(role(names[0]), input)
   return {
+    clients: [producer, consumer],
     async through(load) {
       await consumer.ask('begin', load)
       const startedMs = performance.now()

@@ -1,8 +1,8 @@
 /**
- * What a change costs every call and every publication: the processor time of this checkout beside that of another one, `--beside DIR`.
+ * What a change costs every call, publication and queue message: the processor time of this checkout beside that of another one, `--beside DIR`.
  *
  * Time of nodes and clients together, since work may move from one to the other. Nothing is asked of the other checkout but its roles `node-server`,
- * `node-client`, `node-subscribers`, `fabric-node` and `fabric-client`.
+ * `node-client`, `node-subscribers`, `fabric-node` and `fabric-client`, and its sources.
  */
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -13,6 +13,7 @@ import type { BenchOptions } from './options.ts'
 import { type Contender, measureFreshPairs } from './pairs.ts'
 import { PAYLOAD } from './payload.ts'
 import { processorUs } from './processor-time.ts'
+import { startQueueNode } from './queue-systems.ts'
 import { Report } from './report.ts'
 import { type Operations, pin, type Role, startRole } from './role.ts'
 import type { CallClientInput } from './roles/fabric-client.ts'
@@ -32,13 +33,14 @@ export async function benchVersions({ beside, runs, seconds }: BenchOptions): Pr
     ['call', startCalls],
     ['call_over_a_hop', startHop],
     ['publication', startPublications],
+    ['queue_message', startQueue],
   ] as const) {
     const outcome = await measureFreshPairs(
       runs,
       () => start(root, seconds),
       () => start(other, seconds),
     )
-    report.pair(`${what}_vs_other`, 'us', [`${what}_here`, `${what}_other`], outcome, '<= 1.05')
+    report.pair(`${what}_vs_other`, 'us', [`${what}_here`, `${what}_other`], outcome, '<= 1.03')
   }
   report.print()
 }
@@ -86,6 +88,14 @@ async function startPublications(checkout: string, seconds: number): Promise<Con
     seconds,
     async (length) =>
       (await clients.ask('deliveries', { seconds: length, inFlight: 16 })) / SUBSCRIBERS,
+  )
+}
+
+/** A queue in memory: each message is sent, received and acknowledged. */
+async function startQueue(checkout: string, seconds: number): Promise<Contender> {
+  const { clients, node, through } = await startQueueNode(null, checkout)
+  return contender([node, ...clients], seconds, (length) =>
+    through({ seconds: length, inFlight: 64, bytes: 100 }),
   )
 }
 
