@@ -3,6 +3,7 @@
  */
 import './node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
+import type { WhereNamed } from './client/for-nodes.ts'
 import {
   type Api,
   type Client,
@@ -16,7 +17,6 @@ import {
   type Functions,
   type TypedClient,
   type TypedClusterClient,
-  type WhereNamed,
 } from './client/index.ts'
 import { ownProgram } from './client-program.ts'
 import { createSocketNetwork, type SocketNetwork } from './transport/index.ts'

@@ -18,12 +18,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import './node-version.ts'
+import type { WhereNamed } from './client/for-nodes.ts'
 import {
   type Api,
   type Client,
   type Contract,
   connectWith,
-  type WhereNamed,
 } from './client/index.ts'
 import type {
   CacheOn,

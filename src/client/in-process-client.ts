@@ -2,11 +2,12 @@
  * The client that a node is to its own program. It writes the frames of any client and reads the same answers, so senders and consumers behave as
  * they do over a connection. The node runs each frame directly: there is no socket and no credential.
  */
-import { type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
+import { type Coordination, type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
 import { parseJson } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type { CallOptions } from './api.ts'
 import { encodeCall } from './call-frame.ts'
+import { createClientCoordination } from './coordination.ts'
 import { ClientClosedError, RequestTimeoutError, TooManyPendingError } from './errors.ts'
 import type { Consumer } from './queue/consumer.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
@@ -40,9 +41,10 @@ export class InProcessClient extends QueueClient {
   readonly #deadlines: DeadlineQueue<OpenCall>
   readonly #consumers = new Set<Consumer>()
   /** Consumers ask for messages only once the node runs. */
-  #beforeStart: OpenCall[] | undefined = []
+  #hasStarted = false
   /** The calls since the event loop last ran timers; undefined: there were none. */
   #turn: { readonly startedMs: number; calls: number; readonly deferred: OpenCall[] } | undefined
+  #coordination: Coordination | undefined
   #state: 'open' | 'stopping' | 'closed' = 'open'
 
   constructor(env: Env, options: ProgramOptions, run: RunFrame) {
@@ -57,6 +59,13 @@ export class InProcessClient extends QueueClient {
     })
   }
 
+  get coordination(): Coordination {
+    this.#coordination ??= createClientCoordination(this.#env, (options, fun) =>
+      this.callWith(options, fun),
+    )
+    return this.#coordination
+  }
+
   /** The consumers that have not ended. */
   get consumers(): readonly Consumer[] {
     return [...this.#consumers]
@@ -64,9 +73,8 @@ export class InProcessClient extends QueueClient {
 
   /** The node runs: consumers begin. */
   start(): void {
-    const waiting = this.#beforeStart ?? []
-    this.#beforeStart = undefined
-    for (const call of waiting) this.#submit(call)
+    this.#hasStarted = true
+    for (const call of [...this.#open]) if (call.fun === RECEIVE) this.#submit(call)
   }
 
   /** Stops all consumers, also later ones. Resolves when their running handlers have ended, and the messages are settled. */
@@ -122,11 +130,7 @@ export class InProcessClient extends QueueClient {
   }
 
   #submit(call: OpenCall): void {
-    if (!this.#open.has(call)) return
-    if (this.#beforeStart !== undefined && call.fun === RECEIVE) {
-      this.#beforeStart.push(call)
-      return
-    }
+    if (!this.#open.has(call) || (call.fun === RECEIVE && !this.#hasStarted)) return
     const { clock, timers } = this.#env
     const nowMs = clock.monotonic()
     if (this.#turn === undefined) {

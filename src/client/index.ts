@@ -94,7 +94,7 @@ export type {
   SummaryRedirect,
 } from './cluster/cluster-api.ts'
 export type { EndpointScore } from './cluster/endpoint-score.ts'
-export type { Api, WhereNamed } from './contract/api-types.ts'
+export type { Api } from './contract/api-types.ts'
 export { type Contract, defineContract } from './contract/contract.ts'
 export type { TypedClient, TypedClusterClient } from './contract/typed-client.ts'
 export { createClientCoordination } from './coordination.ts'

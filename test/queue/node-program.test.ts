@@ -67,6 +67,17 @@ describe('a node as sender and consumer', () => {
     await expect(node.send('mails', 'too late')).rejects.toThrow(ClientClosedError)
   })
 
+  it('takes no message with it when it stops while its consumer waits', async () => {
+    using fabric = await twoNodes()
+    fabric.node(1).consume('mails', () => {})
+    await fabric.advance(1_000)
+    await fabric.stop(1)
+    const { anywhere, send } = fabric.node(0)
+    await fabric.settle(send('mails', 'after the stop'))
+    await fabric.advance(100)
+    expect(await fabric.settle(anywhere.queues.peek('mails'))).toMatchObject([{ attempts: 0 }])
+  })
+
   it('stops after 30 s although a handler hangs, and logs that', async () => {
     using fabric = await twoNodes()
     const consumer = fabric.node(1).consume('mails', () => new Promise(() => {}))
@@ -98,14 +109,14 @@ describe('a node as sender and consumer', () => {
 })
 
 describe('the methods that manage queues', () => {
-  const ways: Record<string, (fabric: TestFabric) => Promise<QueueManagement | undefined>> = {
+  const ways: Record<string, (fabric: TestFabric) => Promise<QueueManagement>> = {
     'a client of another node': async (fabric) => (await fabric.client(1)).queues,
-    'a node': async (fabric) => fabric.node(0).queues?.anywhere,
+    'a node without queues': async (fabric) => fabric.node(1).anywhere.queues,
   }
 
   it.each(Object.entries(ways))('work for %s', async (_, way) => {
     using fabric = await twoNodes()
-    const queues = (await way(fabric)) as QueueManagement
+    const queues = await way(fabric)
     const node = fabric.node(0)
     const story = async (): Promise<void> => {
       expect(await queues.create('jobs', { maxRetries: 0, maxSize: undefined })).toBe(true)

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { memberAt } from '../../src/base/index.ts'
 import { readBackup } from '../../src/cli/coordination-backup.ts'
 import { type Client, connect } from '../../src/client-node.ts'
@@ -53,6 +53,20 @@ afterAll(async () => {
 })
 
 describe('three nodes', () => {
+  it('serve the program of a node that is no member, without a connection of its own', async () => {
+    const settings = { port: 0, logLevel: 'CRITICAL', monitoringEnabled: false } as const
+    const guest = await createNode({ ...settings, peers: urls })
+    onTestFinished(() => guest.stop())
+    await guest.start()
+    const { coordination } = guest.anywhere
+    await expect.poll(() => coordination.list('guest/').catch(() => 'not yet')).toEqual([])
+    await coordination.lead('guest', async () => {
+      await coordination.set('guest/led', true)
+    }).ended
+    expect((await at(0).get('guest/led'))?.value).toBe(true)
+    await coordination.delete('guest/led')
+  })
+
   it('have the same settings, and change one only where it was not changed by others', async () => {
     const first = await at(0).set('shop/limit', 100)
     expect(first).toBeGreaterThan(0)

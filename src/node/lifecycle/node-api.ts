@@ -20,6 +20,7 @@ import type { WorkerFunction } from '../placement/worker-pool.ts'
 import type { OwnSubscribeOptions } from '../presence/program-presence.ts'
 import type { Machine } from '../process/machine.ts'
 import type { StopOptions } from '../process/stop-on-signals.ts'
+import type { Anywhere } from '../program/program-client.ts'
 import type { CallOptions } from '../sessions/in-process-calls.ts'
 import type { OwnMessage } from '../sessions/in-process-subscriptions.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
@@ -47,6 +48,8 @@ export interface Node extends NamedSystems, Presence {
   readonly settings: Settings
   /** This node without the types of its API: any name, any payload. */
   readonly untyped: Node
+  /** Queues and coordination as a client of this node has them, whichever systems this node runs itself. */
+  readonly anywhere: Anywhere
   /** ULID of this run. */
   readonly instanceId: string
   /** The node id, `ws://host:port`; known once the port is, at the latest after {@link start}. */

@@ -61,7 +61,7 @@ import { SOFTWARE_VERSION } from '../process/software-version.ts'
 import { ProgramStop, type StopOptions } from '../process/stop-on-signals.ts'
 import { supervisorOf } from '../process/supervisor.ts'
 import type { SupervisedProcess } from '../processes/supervised-process.ts'
-import { createProgramClient, finishHandlers } from '../program/program-client.ts'
+import { type Anywhere, createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import { createConnectionLog } from '../sessions/connection-log.ts'
@@ -199,6 +199,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   get endpoints(): readonly string[] {
     return this.#listeners.urls
+  }
+
+  get anywhere(): Anywhere {
+    const { coordination, queues } = this.#client
+    return { coordination, queues }
   }
 
   get untyped(): Node {

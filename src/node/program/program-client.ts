@@ -1,10 +1,29 @@
 /** The senders and consumers of the program in which a node runs, and how they end with the node. */
-import { counted, type Env, LinkedList, withTimeLimit } from '../../base/index.ts'
-import { type Contract, InProcessClient, type RunFrame } from '../../client/for-nodes.ts'
+import {
+  type Coordination,
+  counted,
+  type Env,
+  LinkedList,
+  withTimeLimit,
+} from '../../base/index.ts'
+import {
+  type Contract,
+  InProcessClient,
+  type QueueManagement,
+  type RunFrame,
+} from '../../client/for-nodes.ts'
 import { ownProgram } from '../../client-program.ts'
 import { ownCaller } from '../../rpc/index.ts'
 import { decodeRpcRequest, parseFrame } from '../../wire/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
+
+/** What clients reach through any node. It serves a node that has no queues, or is no member of the coordination group. */
+export interface Anywhere<Queues = Record<string, unknown>> {
+  /** As `client.queues`: the queues of all nodes. */
+  readonly queues: QueueManagement<Queues>
+  /** As `client.coordination`: locks, leaders and shared values, kept by whichever nodes are members. Stop leaders before the node. */
+  readonly coordination: Coordination
+}
 
 /** The least time that running handlers get when their node stops. */
 const HANDLER_SECONDS_MIN = 30

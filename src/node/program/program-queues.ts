@@ -14,11 +14,9 @@ export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive
 
 /**
  * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once, about the queues of this node. Those of
- * {@link anywhere} ask whichever node has the queue.
+ * `node.anywhere.queues` ask whichever node has the queue.
  */
 export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMethod> {
-  /** All methods of `client.queues`. */
-  readonly anywhere: QueueManagement
   /** The same as `node.consume`. */
   readonly consume: Client['consume']
   /** The same as `node.consumeBatch`. */
@@ -49,7 +47,6 @@ export function programQueues(own: OwnQueues, client: InProcessClient): NodeQueu
       : own.schedule(given[0], given[1])
   return {
     ...own,
-    anywhere,
     consume: (...given) => client.consume(...given),
     consumeBatch: (...given) => client.consumeBatch(...given),
     create: (name: string, options: object = {}) => own.create(name, snakeCased(options)),

@@ -22,6 +22,7 @@ import type { WorkerFunction } from '../placement/worker-pool.ts'
 import type { OwnSubscribeOptions } from '../presence/program-presence.ts'
 import type { CallOptions } from '../sessions/in-process-calls.ts'
 import type { OwnMessage } from '../sessions/in-process-subscriptions.ts'
+import type { Anywhere } from './program-client.ts'
 import type { NodeQueues, SharedMethod } from './program-queues.ts'
 
 /**
@@ -37,6 +38,8 @@ interface NodeOf<A> extends Omit<Node, keyof TypedMethods<A>>, TypedMethods<A> {
 interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
   /** The queues of this node; undefined unless `enableDefaultQueue` is set. */
   readonly queues: TypedNodeQueues<A> | undefined
+  /** See {@link Node.anywhere}. */
+  readonly anywhere: Anywhere<SentPayloads<A>>
   /** The function gets the running call as its first argument: its signal, deadline and caller. */
   register<K extends FunctionName<A>>(
     name: K,
@@ -77,11 +80,9 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
 type Consuming = 'consume' | 'consumeBatch'
 
 interface TypedNodeQueues<A>
-  extends Omit<NodeQueues, Consuming | SharedMethod | 'anywhere' | 'create' | 'schedule'>,
+  extends Omit<NodeQueues, Consuming | SharedMethod | 'create' | 'schedule'>,
     Pick<TypedQueueMethods<A>, Consuming>,
     Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {
-  /** All methods of `client.queues`. */
-  readonly anywhere: QueueManagement<SentPayloads<A>>
   /** See {@link NodeQueues.create}. */
   create(name: QueueName<A>, options?: QueueOptions): boolean
 }
