@@ -19,12 +19,7 @@
 
 import './node-version.ts'
 import type { WhereNamed } from './client/for-nodes.ts'
-import {
-  type Api,
-  type Client,
-  type Contract,
-  connectWith,
-} from './client/index.ts'
+import { type Api, type Client, type Contract, connectWith } from './client/index.ts'
 import type {
   CacheOn,
   Flag,

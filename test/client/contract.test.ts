@@ -49,6 +49,7 @@ describe.each(Object.entries(ORDERS))('a contract of %s', (_, schema) => {
       ['order', client.call('count', BAD)],
       ['payload', client.send('invoices', BAD)],
       ['payload', fabric.node(0).send('invoices', BAD)],
+      ['payload', fabric.node(1).submit('invoices', BAD)],
       ['payload', client.publish('orders.new', BAD)],
     ] as const
     const errors = await fabric.settle(Promise.all(refused.map(([, sent]) => failure(sent))))
@@ -133,15 +134,23 @@ describe('a contract', () => {
     )
   })
 
-  it('guards a subscriber against publishers that do not have it', async () => {
-    const contract = defineContract({ topics: { numbers: z.number() } })
-    await using fabric = await createSocketFabric({ nodes: 1 })
+  it('guards subscribers and consumers against programs that do not have it', async () => {
+    const contract = defineContract({
+      topics: { numbers: z.number() },
+      queues: { sums: z.number() },
+    })
+    await using fabric = await createSocketFabric({ nodes: 1, settings })
     const env = createRealEnv({ log: silentLog })
     await using client = await connect({ url: fabric.url(0), contract, env })
     const first = Promise.withResolvers<number>()
     await client.subscribe('numbers', ({ payload }) => first.resolve(payload))
     for (const payload of ['one', 2]) fabric.node(0).publish('numbers', payload)
     expect(await first.promise).toBe(2)
+
+    await client.queues.create('sums')
+    client.consume('sums', ({ payload }) => payload + 1)
+    const job = await fabric.node(0).submit('sums', 'one')
+    await expect(job.result()).rejects.toThrow('invalid message of sums: payload: ')
   })
 
   it.each([

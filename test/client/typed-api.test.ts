@@ -54,7 +54,8 @@ describe('an interface of functions, topics and queues', () => {
         if (message.topic === 'orders.created') resolve(message.payload)
       })
     })
-    await fabric.settle(client.send('invoices', order))
+    const job = await fabric.settle(client.submit('invoices', order))
+    expect((await fabric.settle(node.job('invoices', job.id).result())).number).toBe(1)
     expect(await fabric.settle(created)).toEqual(order)
     expect((await fabric.call(0, 'prices.quote', 'fig', 2)).toFixed(0)).toBe('6')
   })
@@ -106,6 +107,8 @@ describe('an interface of functions, topics and queues', () => {
       await node.send('mail', 'hello')
       // @ts-expect-error the order lacks its item
       await cluster.send('invoices', { id: 1 })
+      // @ts-expect-error the payload of another queue
+      await node.submit('invoices', 'hello')
       // @ts-expect-error the job has a result
       client.consume('invoices', () => {})
       // @ts-expect-error no such queue
@@ -145,6 +148,7 @@ describe('an interface of functions, topics and queues', () => {
       await client.subscribe('#', ({ payload }) => payload.getTime())
       node.queues.consume('mails', ({ payload }) => payload.to.length)
       client.consume('sums', async ({ payload }) => payload.toFixed(0))
+      expectTypeOf(await (await node.submit('sums', 1)).result()).toEqualTypeOf<string>()
       await createSocketFabric({
         nodes: 1,
         contract,

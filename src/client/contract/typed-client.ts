@@ -10,6 +10,7 @@ import type { ClusterClient, Repeatable } from '../cluster/cluster-api.ts'
 import type { MessageHeaders } from '../headers.ts'
 import type { Batch, ConsumeBatchOptions } from '../queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../queue/consumer.ts'
+import type { Job, SubmitOptions } from '../queue/job-api.ts'
 import type { QueueManagement } from '../queue/management-api.ts'
 import type { SendOptions } from '../queue/queue-sender.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
@@ -19,6 +20,7 @@ import type {
   ConsumedPayload,
   FunctionsOf,
   HandlerResult,
+  JobResult,
   KnownPattern,
   MessageFor,
   PublishedPayload,
@@ -36,6 +38,14 @@ export interface TypedQueueMethods<A> {
     payload: SentPayload<A, Q>,
     options?: SendOptions,
   ): Promise<string>
+  /** See {@link Client.submit}. */
+  submit<Q extends QueueName<A>>(
+    queue: Q,
+    payload: SentPayload<A, Q>,
+    options?: SubmitOptions,
+  ): Promise<Job<JobResult<A, Q>>>
+  /** See {@link Client.job}. */
+  job<Q extends QueueName<A>>(queue: Q, id: string): Job<JobResult<A, Q>>
   /** See {@link Client.consume}. */
   consume<Q extends QueueName<A>>(
     queue: Q,

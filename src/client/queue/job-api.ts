@@ -10,7 +10,7 @@ export interface JobId {
 
 export interface SubmitOptions extends SendOptions {
   /** The id of the job. While the queue knows a job with this id, `submit` adds nothing and returns that job. */
-  readonly messageId?: string
+  readonly messageId?: string | undefined
   /**
    * Up to 1,000 jobs, of any queues, that have to complete first. The handler gets their results as `message.results`. If one of them ends in
    * another way, this job fails without running. `delaySeconds` counts from when the last one completes.

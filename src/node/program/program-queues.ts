@@ -15,6 +15,8 @@ export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive
 /**
  * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once, about the queues of this node. Those of
  * `node.anywhere.queues` ask whichever node has the queue.
+ *
+ * `send` and `submit` take a topic before the payload, and no contract checks them. Programs use `node.send` and `node.submit`.
  */
 export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMethod> {
   /** The same as `node.consume`. */
