@@ -1,0 +1,80 @@
+/**
+ * A shop of three processes: calls between them, jobs with retries, cached prices, a nightly job, a leader, and a live page. start.sh runs one.
+ *
+ * In a project with the package, import from 'mpreg' and 'mpreg/fastify'.
+ */
+import { randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { setInterval } from 'node:timers/promises'
+import fastify from 'fastify'
+import { fastifyMpreg } from '../../src/fastify.ts'
+import { createNode, settingsFromEnvironment } from '../../src/index.ts'
+import * as database from './database.ts'
+import type { Order, Shop } from './shop-api.ts'
+
+const { PORT, SHOP_NIGHTLY = '0 2 * * *', SHOP_ROLES = 'prices,stock' } = process.env
+const node = await createNode<Shop>({
+  ...settingsFromEnvironment(),
+  enableDefaultQueue: true,
+  enableDefaultCache: true,
+  // Every visitor can read this token. It may follow the orders, and nothing else.
+  authTokens: { pages: 'public' },
+  tokenRights: { pages: { subscribe: ['orders.*'] } },
+})
+const { name } = node.settings
+
+// A call finds its function in whichever process has the role.
+const cache = { ttlSeconds: 60, tags: (item: string) => [`price-${item}`] }
+if (SHOP_ROLES.includes('prices')) node.register('prices.quote', database.quote, { cache })
+if (SHOP_ROLES.includes('stock')) node.register('stock.reserve', database.reserve)
+
+// The plugin starts the node. Pages connect at /mpreg.
+const app = fastify()
+await app.register(fastifyMpreg, { node, dashboard: '/admin' })
+
+// Each process has a queue of this name on its own disk, so orders go on while another one restarts.
+node.queues.create('invoices', { maxRetries: 2, retryBackoffSeconds: 1 })
+node.consume(
+  'invoices',
+  ({ attempt, payload: order }) => {
+    // A failure on purpose, to show a retry.
+    if (order.item === 'pear' && attempt === 1) throw new Error('the printer is busy')
+    database.addInvoice(order, attempt)
+    node.publish('orders.invoiced', { ...order, by: name })
+  },
+  { concurrency: 8 },
+)
+
+// All processes have the schedule. As members of one coordination group, they send each message once.
+node.queues.create('nightly')
+await node.queues.schedule('nightly', 'close', { cron: SHOP_NIGHTLY, timeZone: 'Europe/Berlin' })
+node.consume('nightly', ({ headers }) => database.closeDay(String(headers.due_at)))
+
+const restocker = node.coordination?.lead('restock', async ({ signal }) => {
+  database.restock()
+  for await (const _ of setInterval(60_000, null, { signal })) database.restock()
+})
+
+const page = readFileSync(new URL('index.html', import.meta.url))
+const script = readFileSync('live.js')
+type ByItem = { Params: { item: string }; Body: { cents: number } }
+app.get('/', (_request, reply) => reply.type('text/html').send(page))
+app.get('/live.js', (_request, reply) => reply.type('text/javascript').send(script))
+app.get<ByItem>('/prices/:item', ({ params }) => node.call('prices.quote', params.item))
+// A real shop admits only its staff here.
+app.put<ByItem>('/prices/:item', async ({ body, params }) => {
+  database.setPrice(params.item, body.cents)
+  await node.cache.invalidate(`tag=price-${params.item}`)
+  return database.quote(params.item)
+})
+app.post<{ Body: Pick<Order, 'count' | 'item'> }>('/orders', async ({ body }, reply) => {
+  const { cents, item } = await node.call('prices.quote', body.item)
+  await node.call('stock.reserve', item, body.count)
+  const order = { id: randomUUID(), item, count: body.count, cents: cents * body.count }
+  await node.send('invoices', order)
+  node.publish('orders.created', order)
+  return reply.code(201).send(order)
+})
+
+node.stopOnSignals({ workers: [() => restocker?.stop()] })
+console.log(`${name} is ready at ${await app.listen({ port: Number(PORT), host: '127.0.0.1' })}`)
