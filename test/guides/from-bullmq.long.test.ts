@@ -1,0 +1,45 @@
+import { Queue } from 'bullmq'
+import { afterAll, describe, expect, it } from 'vitest'
+import {
+  expectSameOutput,
+  NODE_PORT,
+  REDIS_PORT,
+  startBridge,
+  startNode,
+  startRedis,
+} from './migration.ts'
+import { PageProject } from './page-project.ts'
+
+const project = await PageProject.open('docs/from-bullmq.md', [NODE_PORT, REDIS_PORT])
+await startRedis(project)
+const old = new Queue('mails', {
+  connection: { host: '127.0.0.1', port: project.port(REDIS_PORT) },
+})
+const node = await startNode(project)
+
+afterAll(async () => {
+  await old.close()
+  await project.close()
+  await node.stop()
+})
+
+describe('coming from BullMQ', () => {
+  it('the program prints the same on both', () => expectSameOutput(project))
+
+  it('the bridge moves waiting and delayed jobs once, and keeps those that a full queue rejects', async () => {
+    node.queues.create('mails', { maxSize: 1 })
+    await old.addBulk([1, 2].map((data) => ({ name: 'welcome', data })))
+    await old.add('reminder', 3, { delay: 100 })
+    const bridge = await startBridge(project)
+    await expect.poll(() => bridge.stderr).toContain('stays in Redis')
+
+    const got: string[] = []
+    node.consume('mails', ({ payload, topic }) => void got.push(`${topic} ${payload}`))
+
+    const counts = () => old.getJobCounts('completed', 'failed', 'delayed')
+    await expect.poll(counts).toEqual({ completed: 3, failed: 0, delayed: 0 })
+    await expect.poll(() => got.toSorted()).toEqual(['reminder 3', 'welcome 1', 'welcome 2'])
+    bridge.process.kill('SIGTERM')
+    expect(await bridge.finished).toMatchObject({ code: 0 })
+  })
+})

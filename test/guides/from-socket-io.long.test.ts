@@ -1,0 +1,30 @@
+import { io } from 'socket.io-client'
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/client-node.ts'
+import { expectSameOutput, startBridge } from './migration.ts'
+import { PageProject } from './page-project.ts'
+
+const project = await PageProject.open('docs/from-socket-io.md', [3000])
+const address = `127.0.0.1:${project.port(3000)}`
+
+afterAll(() => project.close())
+
+describe('coming from Socket.IO', () => {
+  it('the program prints the same on both', () => expectSameOutput(project))
+
+  it('old and new pages share a room and a port, and hear each message once', async () => {
+    await startBridge(project)
+    const heard = { old: [] as unknown[], new: [] as unknown[] }
+    await using newPage = await connect({ url: `ws://${address}/mpreg`, authToken: 'public' })
+    await newPage.subscribe('rooms.lobby', ({ payload }) => void heard.new.push(payload))
+    const oldPage = io(`http://${address}`, { transports: ['websocket'] })
+    onTestFinished(() => void oldPage.close())
+    oldPage.on('said', (text) => heard.old.push(text))
+
+    oldPage.emit('join', 'lobby').emit('say', '#', 'to no room').emit('say', 'lobby', 'old')
+    await expect.poll(() => heard.new).toEqual(['old'])
+    await newPage.call('say', 'lobby', 'new')
+
+    await expect.poll(() => heard).toEqual({ old: ['old', 'new'], new: ['old', 'new'] })
+  })
+})
