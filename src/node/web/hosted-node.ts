@@ -6,11 +6,14 @@ import { createNode } from '../lifecycle/create-node.ts'
 import type { Node } from '../lifecycle/node-api.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 
+/** A node with or without the types of an interface. Both are the same object, but only these members have the same type. */
+type AnyNode = Pick<Node, 'attach' | 'endpoints' | 'start' | 'stop' | 'stopOnSignals'>
+
 export interface HostedNodeOptions extends Pick<AttachOptions, 'dashboard' | 'gateway' | 'path'> {
   /** Of the node that is created. */
   readonly settings?: SettingsInput | undefined
   /** A node of your own, in place of `settings`. It is started unless it runs, and stopped with the application. */
-  readonly node?: Node | undefined
+  readonly node?: AnyNode | undefined
 }
 
 /** @throws InvalidOptionError, SettingsError */
@@ -19,7 +22,7 @@ export async function hostedNode({ node, settings }: HostedNodeOptions): Promise
     throw new InvalidOptionError(
       "give 'node' or 'settings', not both: a node has its settings already",
     )
-  return node ?? (await createNode(settings))
+  return (node as Node | undefined) ?? (await createNode(settings))
 }
 
 export async function startUnlessRunning(node: Node): Promise<void> {
