@@ -50,7 +50,8 @@ node.queues.create('nightly')
 await node.queues.schedule('nightly', 'close', { cron: SHOP_NIGHTLY, timeZone: 'Europe/Berlin' })
 node.consume('nightly', ({ headers }) => database.closeDay(String(headers.due_at)))
 
-const restocker = node.coordination?.lead('restock', async ({ signal }) => {
+// One process at a time runs this. If it stops, another one takes over.
+const restocker = node.anywhere.coordination.lead('restock', async ({ signal }) => {
   database.restock()
   for await (const _ of setInterval(60_000, null, { signal })) database.restock()
 })
@@ -76,5 +77,5 @@ app.post<{ Body: Pick<Order, 'count' | 'item'> }>('/orders', async ({ body }, re
   return reply.code(201).send(order)
 })
 
-node.stopOnSignals({ workers: [() => restocker?.stop()] })
+node.stopOnSignals({ workers: [restocker] })
 console.log(`${name} is ready at ${await app.listen({ port: Number(PORT), host: '127.0.0.1' })}`)
