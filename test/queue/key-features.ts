@@ -1,6 +1,6 @@
 /** What `replaceKey` and `fairKey` promise, wherever the messages are kept, and at whichever node a program asks. */
 import { expect, it } from 'vitest'
-import type { SendOptions } from '../../src/client-node.ts'
+import { JobRemovedError, type SendOptions } from '../../src/client-node.ts'
 import type { Node } from '../../src/node/index.ts'
 import type { QueueInfo } from '../../src/wire/index.ts'
 
@@ -52,6 +52,14 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     const options = { replaceKey: 'a', delaySeconds: 600 }
     await Promise.all(Array.from({ length: 20 }, (_, n) => send(n, options, nodes()[n % 2])))
     expect(await ask('queue_peek')).toMatchObject([{ payload: expect.toBeOneOf([18, 19]) }])
+  })
+
+  it('ends a job that is replaced, so that its sender does not wait for ever', async () => {
+    const { name, send } = await queueAt(nodes())
+    const job = await nodes()[1].submit(name, 'old', { replaceKey: 'a', delaySeconds: 600 })
+    const ended = expect(job.result()).rejects.toThrow(JobRemovedError)
+    await send('new', { replaceKey: 'a' })
+    await ended
   })
 
   it('lets no dead letter that is put back replace a newer message', async () => {

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { JobRemovedError } from '../../src/client-node.ts'
 import { createNode } from '../../src/node/index.ts'
 import type { QueueConfig } from '../../src/wire/index.ts'
 
@@ -51,7 +52,7 @@ describe('a queue in a SQLite file', () => {
     const start = restarter()
     const before = await start()
     await before.node.send('jobs', 'in memory', { replaceKey: 'a' })
-    await before.node.send('jobs', 'delayed', { replaceKey: 'b', delaySeconds: 600 })
+    const job = await before.node.submit('jobs', 'delayed', { replaceKey: 'b', delaySeconds: 600 })
     await before.fill()
     await before.node.send('jobs', 'on the disk', { replaceKey: 'a' })
     before.node.queues.send('jobs', 'jobs', 'before the restart', undefined, { replace_key: 'a' })
@@ -59,9 +60,20 @@ describe('a queue in a SQLite file', () => {
 
     const { node, queue, take } = await start()
     for (const replaceKey of ['a', 'b']) await node.send('jobs', replaceKey, { replaceKey })
+    await expect(node.job('jobs', job.id).result()).rejects.toThrow(JobRemovedError)
     expect(queue.statistics()).toMatchObject({ current_queue_size: MANY + 2, messages_replaced: 2 })
     expect((await take(MANY + 2)).slice(-3)).toEqual([long(MANY - 1), 'a', 'b'])
     expect(queue.statistics().current_queue_size).toBe(0)
+  })
+
+  it('counts a job once that is cancelled while the store replaces it', async () => {
+    const start = restarter()
+    const before = await start()
+    const job = await before.node.submit('jobs', 1, { replaceKey: 'a', delaySeconds: 600 })
+    const { node, queue } = await start()
+    const sent = node.queues.durable.send('jobs', 'jobs', 2, undefined, { replace_key: 'a' })
+    await Promise.all([sent, queue.jobs.cancel(job.id, 'too late')])
+    expect(queue.statistics().current_queue_size).toBe(1)
   })
 
   it('gives the last key its turn at once after a restart, and each message its payload', async () => {

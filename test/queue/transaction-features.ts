@@ -1,7 +1,12 @@
 /** Sending within a PostgreSQL transaction of the program. */
 import { Pool, type PoolClient } from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { connect, InvalidOptionError, QueueNotInDatabaseError } from '../../src/client-node.ts'
+import {
+  connect,
+  InvalidOptionError,
+  JobRemovedError,
+  QueueNotInDatabaseError,
+} from '../../src/client-node.ts'
 import { createNode, type Node } from '../../src/node/index.ts'
 import { queueAt } from './key-features.ts'
 
@@ -59,6 +64,18 @@ export function transactionFeatures(nodes: () => readonly [Node, Node], url: () 
     await send('latest', options)
     await transaction.query('COMMIT')
     await expect.poll(waiting).toEqual(['latest'])
+  })
+
+  it('submits and replaces jobs within a transaction', async () => {
+    const { name } = await queueAt(nodes())
+    const [here, there] = nodes()
+    const old = await here.submit(name, 1, { replaceKey: 'a' })
+    const transaction = await begin()
+    const job = await here.submit(name, 2, { replaceKey: 'a', transaction })
+    await transaction.query('COMMIT')
+    await using _ = there.consume<number>(name, ({ payload }) => payload * 21)
+    await expect(old.result()).rejects.toThrow(JobRemovedError)
+    expect(await job.result()).toBe(42)
   })
 
   it('knows repeated and duplicate messages within transactions too', async () => {

@@ -41,14 +41,15 @@ export class Replacements {
       if (this.#replaceable(latest) === undefined) this.#latest.delete(each)
   }
 
-  /** A durable queue has stored a message with a key. @returns whether the journal has a removal to write */
+  /** A durable queue has stored a message with a key. @returns whether the journal has to write what became of the other message */
   stored({ previous }: Added): boolean {
     if (previous === undefined) return false
     if (!previous.isRemoved) return this.#remove({ messageId: previous.name, order: previous.id })
     const { jobs } = this.#state
-    if (jobs.queued.get(previous.name)?.row === previous.id) jobs.end(previous.name, 'removed')
+    const isJob = jobs.queued.get(previous.name)?.row === previous.id
+    if (isJob) jobs.end(previous.name, 'removed')
     this.#state.replaced(previous.name)
-    return false
+    return isJob
   }
 
   #remove(identity: Identity): boolean {

@@ -69,7 +69,8 @@ export class Backlog {
 
   /** A message was stored. Unless it is kept in memory, it belongs to the backlog. */
   noteAdded({ id, isKept, previous }: Added, rank: number, dueMs: number | null): void {
-    if (previous?.isRemoved === true) this.size--
+    // Its job may have been cancelled while the store replaced it.
+    if (previous?.isRemoved === true && !this.#removed.has(previous.id)) this.size--
     if (isKept) return
     this.size++
     if (dueMs === null) {
