@@ -148,6 +148,8 @@ const RULES = {
     topic: is.text,
     priority: is.amount,
     orderKey: is.text,
+    replaceKey: is.text,
+    fairKey: is.text,
     headers: is.object,
   } satisfies OptionRules<ScheduleOptions>,
   routeTopic: {

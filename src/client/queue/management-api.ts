@@ -20,6 +20,9 @@ export interface ScheduleOptions<T = unknown> {
   /** For queues of the type `priority`: higher goes first. */
   readonly priority?: number | undefined
   readonly orderKey?: string | undefined
+  /** Each message replaces the one before, if that still waits. */
+  readonly replaceKey?: string | undefined
+  readonly fairKey?: string | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 

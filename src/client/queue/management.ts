@@ -121,11 +121,11 @@ function sources(
           "the name of a schedule comes before its options: schedule('reports', 'nightly', { cron: '0 2 * * *' })",
         )
       checkOptions('schedule', options)
-      const { headers, orderKey, priority, ...ofSchedule } = options
+      const { fairKey, headers, orderKey, priority, replaceKey, ...ofSchedule } = options
       const { due_at: dueAt } = await ask<{ due_at: number }>('queue_schedule', queue, {
         scheduleName,
         ...ofSchedule,
-        options: snakeCased({ headers, orderKey, priority }),
+        options: snakeCased({ fairKey, headers, orderKey, priority, replaceKey }),
       })
       return { dueAt }
     },

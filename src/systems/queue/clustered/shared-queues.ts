@@ -27,6 +27,7 @@ import {
 import { SharedQueueError } from '../core/errors.ts'
 import { sendResult } from '../core/send-result.ts'
 import { OUTCOME_CHARACTERS_MAX, OUTCOME_LIMITS } from '../jobs/job-store.ts'
+import { checkFairKey } from '../keys/key-options.ts'
 import { changesOf, durableQueues, EVERYTHING } from '../local/durable-queues.ts'
 import { digestOf, publicationId } from '../local/publication-key.ts'
 import {
@@ -173,6 +174,7 @@ class SharedQueues {
     const queue = this.#queues.get(name)
     if (queue === undefined) return undefined
     sendOptions(name, init.options, defaultOptions(queue.config))
+    checkFairKey(name, queue.config, init.options)
     const { due_at } = this.#schedules.add(name, init)
     this.#appliedSchedules.delete(name)
     await this.#store.schedule(queue.number, {

@@ -1,5 +1,6 @@
 /** Which queues take messages with a `replace_key` or a `fair_key`. A key is never accepted and then ignored. */
 import type { QueueConfig, QueueEntry, QueueSendOptions } from '../../../wire/index.ts'
+import { QueueOptionError } from '../core/errors.ts'
 
 const KEY_OPTIONS = ['replace_key', 'fair_key'] as const
 type KeyOption = (typeof KEY_OPTIONS)[number]
@@ -29,6 +30,18 @@ export function announcesKey(entry: QueueEntry | undefined, option: KeyOption): 
 
 export function unfairProblem(queue: string): string {
   return `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`
+}
+
+/** For a recurring message, whose refusal nobody would hear later. @throws QueueOptionError */
+export function checkFairKey(queue: string, config: QueueConfig, options: QueueSendOptions): void {
+  const { fair_key: key = null } = options
+  if (key === null || isFair(config)) return
+  throw new QueueOptionError(
+    `message for queue ${queue}`,
+    'fair_key',
+    key,
+    'for a queue with fair_share',
+  )
 }
 
 /** Why a message can not go to the queue of another node; undefined: it can. @param entry undefined: nothing is known of the queue */

@@ -33,6 +33,7 @@ import { LocalQueue } from '../core/local-queue.ts'
 import type { Queue } from '../core/queue.ts'
 import type { QueueObserver } from '../core/queue-state.ts'
 import { sendResult } from '../core/send-result.ts'
+import { checkFairKey } from '../keys/key-options.ts'
 import { QueueDefinitions, type QueueSources } from '../storage/queue-definitions.ts'
 import { createStoreClock, type StoreClock } from '../storage/store-clock.ts'
 import {
@@ -360,6 +361,7 @@ export class LocalQueues {
     if (queue === undefined) return undefined
     checkGuarantee(name, init.delivery_guarantee)
     sendOptions(name, init.options, defaultOptions(queue.config))
+    checkFairKey(name, queue.config, init.options)
     return this.#schedules.add(name, init)
   }
 
