@@ -1,6 +1,5 @@
 /** What a table of queues shows: how full each is. With its options it would be too wide for a terminal. */
 import { type Client, RpcError } from '../../client-node.ts'
-import type { QueueCounts } from '../../wire/index.ts'
 
 interface ListedQueue {
   readonly queue_name: string
@@ -11,6 +10,16 @@ interface ListedQueue {
   readonly problem?: string | null
   readonly trouble?: string | null
   readonly health: string
+}
+
+/** An entry of the answer of `queue_counts`. */
+interface QueueCounts {
+  readonly queue_name: string
+  readonly node_id: string
+  readonly waiting: number
+  readonly in_flight: number
+  readonly dead_letters: number
+  readonly consumers: number
 }
 
 /** @param listed the answer of `queue_list` for the pattern. @returns the rows as JSON */

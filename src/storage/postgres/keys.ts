@@ -6,7 +6,7 @@ import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-qu
 const AT_ONCE = 1_000
 
 /**
- * Removes messages, unless they were delivered meanwhile. It waits for no lock, so the open transaction of a program delays no node: a message that is
+ * Removes messages, unless they were delivered meanwhile. It waits for no lock, so a program that replaces a message in an open transaction delays no node: a message that is
  * locked is being delivered, or being replaced by another sender.
  * @param ids selects them
  */
