@@ -4,6 +4,7 @@
  */
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { endLeftovers, mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
@@ -93,6 +94,28 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
     const failure = await call(from, `fail.${to}`).catch((error: Error) => error.message)
     expect(JSON.stringify(failure)).toContain(`${to} is out of figs`)
   })
+
+  it.for(CLUSTERS)(
+    '$older refuses presence, and its messages reach members elsewhere',
+    async ({ newer, older }) => {
+      await using atOld = await connect(actor(older).url)
+      await using atNew = await connect(actor(newer).url)
+      const refusal = /the node has no presence: it is of an earlier release/
+      await expect(atOld.presence('room.7')).rejects.toThrow(refusal)
+      await expect(atOld.subscribe('room.7', () => {}, { presence: 'max' })).rejects.toThrow(
+        refusal,
+      )
+
+      const got: unknown[] = []
+      await atOld.subscribe('room.7', () => {})
+      await atNew.subscribe('room.7', ({ payload }) => got.push(payload), { presence: newer })
+      await vi.waitFor(async () => {
+        await atOld.publish('room.7', older)
+        expect(got).toContain(older)
+      }, PATIENCE)
+      expect(await atNew.presence('room.7')).toMatchObject([{ data: newer }])
+    },
+  )
 
   it.for(visits)('a client of $from calls, publishes and listens on $to', async ({ from, to }) => {
     await actor(from).ask('program', 'connect', actor(to).url)
