@@ -1,6 +1,7 @@
 /** `every-part.ts DIRECTORY`: uses each part of the package once, and prints the results as JSON. old-node.long.test.ts runs it with the package. */
 import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { connect, createNode } from '../../src/index.ts'
 import { createChain, openLedger } from '../../src/ledger.ts'
 import { createTestFabric } from '../../src/testing.ts'
@@ -67,6 +68,27 @@ const answer = await fetch(`${node.monitoringUrl}/mgmt/v1/nodes/${encodeURICompo
 })
 results.encoding = answer.headers.get('content-encoding')
 await answer.body?.cancel()
+
+const web = createServer()
+node.attach(web, { gateway: { functions: ['add'] } })
+await once(web.listen(0, '127.0.0.1'), 'listening')
+const address = `127.0.0.1:${(web.address() as AddressInfo).port}`
+const json = { 'content-type': 'application/json' }
+const posted = await fetch(`http://${address}/api/add`, {
+  method: 'POST',
+  headers: json,
+  body: '[1,2]',
+})
+results.gateway = await posted.json()
+const page = await connect(`ws://${address}/mpreg`)
+results.attached = await page.call('add', 40, 2)
+await page.close()
+web.close().closeAllConnections()
+
+await client.call('queue_create', 'pages')
+const printer = client.consume<string>('pages', ({ payload }) => payload.toUpperCase())
+results.job = await (await client.submit('pages', 'page')).result()
+await printer.stop()
 
 await client.call('queue_create', 'orders')
 await client.send('orders', { order: 7 })

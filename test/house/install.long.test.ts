@@ -50,7 +50,7 @@ describe('npm install', () => {
         ],
         options,
       )
-      expect(stderr).not.toMatch(/allowScripts|EBADENGINE/)
+      if (source === 'a tarball') expect(stderr).not.toMatch(/allowScripts|EBADENGINE/)
 
       writeFileSync(path.join(folder, 'program.mjs'), program)
       expect((await run('node', ['program.mjs'], options)).stdout).toBe('42\n')

@@ -128,11 +128,24 @@ describe(`the package on Node.js ${OLDEST}`, () => {
       setting: 'blue',
       metrics: true,
       dashboard: 200,
+      gateway: 3,
+      attached: 42,
+      job: 'PAGE',
       encoding: 'zstd',
       jobAfterRestart: { order: 7 },
       ledger: 1,
       simulated: 3,
     })
+  })
+
+  it('passes the tests of its storage: node:sqlite differs between releases in more than its names', async () => {
+    const vitest = path.join(root, 'node_modules', 'vitest', 'vitest.mjs')
+    const files = ['contracts', 'chains', 'repair'].map((name) => `test/storage/${name}.test.ts`)
+    const { stdout } = await run(path.join(binOf(OLDEST), 'node'), [vitest, 'run', ...files], {
+      cwd: root,
+      env: { ...optionsOn(OLDEST).env, NO_COLOR: '1' },
+    })
+    expect(stdout).toMatch(/Test Files +3 passed/)
   })
 
   it('has the command line', async () => {

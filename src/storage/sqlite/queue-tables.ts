@@ -77,8 +77,9 @@ const STATEMENTS = {
   removePair: 'DELETE FROM pair WHERE namespace = ? AND key = ?',
   addFingerprint: 'INSERT OR IGNORE INTO fingerprint (queue, ends, text) VALUES (?, ?, ?)',
   pruneFingerprints: 'DELETE FROM fingerprint WHERE queue = ? AND ends <= ?',
-  removeFingerprints: `DELETE FROM fingerprint WHERE queue = ?1 AND (ends, text) IN (
-     SELECT ends, text FROM fingerprint WHERE queue = ?1 AND ends <= ?2 ORDER BY ends, text LIMIT ${FINGERPRINTS_REMOVED_AT_ONCE})`,
+  // Node.js 22.18 can not bind numbered parameters.
+  removeFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND (ends, text) IN (
+     SELECT ends, text FROM fingerprint WHERE queue = ? AND ends <= ? ORDER BY ends, text LIMIT ${FINGERPRINTS_REMOVED_AT_ONCE})`,
   lastOfTooMany: `SELECT max(ends) AS ends FROM (SELECT ends, sum(length(text)) OVER (ORDER BY ends DESC) AS characters FROM fingerprint WHERE queue = ?)
    WHERE characters > ${FINGERPRINT_CHARACTERS_MAX}`,
   fingerprints: 'SELECT text, ends AS endsMs FROM fingerprint WHERE queue = ? ORDER BY ends',
@@ -270,7 +271,8 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   removeFingerprints(queue: string, nowMs: number): number {
-    return Number(this.#sql.removeFingerprints.run(this.#find(queue).number, nowMs).changes)
+    const { number } = this.#find(queue)
+    return Number(this.#sql.removeFingerprints.run(number, number, nowMs).changes)
   }
 
   /** There may be something to tidy. */
