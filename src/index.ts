@@ -45,6 +45,7 @@ export {
   zonePath,
 } from './fabric/index.ts'
 export {
+  type Anywhere,
   type Attachment,
   type AttachOptions,
   createNode,
@@ -61,6 +62,7 @@ export {
   SubscriptionError,
   settingsFromEnvironment,
   type TypedNode,
+  type TypedNodeQueues,
   type WorkerFunction,
 } from './node/index.ts'
 export {

@@ -6,6 +6,7 @@ import type { Call, FunctionOptions } from './rpc/index.ts'
 import type { Fabric, FabricOptions } from './sim/index.ts'
 import type { SocketFabric, SocketFabricOptions, Topology } from './testing/index.ts'
 
+/** A node that has these systems for sure. */
 export type NodeWith<On extends keyof NamedSystems> = Node & {
   readonly [Name in On]: NonNullable<Node[Name]>
 }

@@ -77,7 +77,13 @@ export {
   WaitTimeoutError,
   waitUntil,
 } from './testing/index.ts'
-export type { TypedSocketFabric, TypedTestFabric } from './testing-types.ts'
+export type {
+  NodeWith,
+  SocketFabricOf,
+  TestFabricOf,
+  TypedSocketFabric,
+  TypedTestFabric,
+} from './testing-types.ts'
 
 export type TestFabric = Fabric<Client>
 

@@ -79,7 +79,8 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
 
 type Consuming = 'consume' | 'consumeBatch'
 
-interface TypedNodeQueues<A>
+/** `queues` of a {@link TypedNode}. */
+export interface TypedNodeQueues<A>
   extends Omit<NodeQueues, Consuming | SharedMethod | 'create' | 'schedule'>,
     Pick<TypedQueueMethods<A>, Consuming>,
     Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {
