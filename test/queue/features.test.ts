@@ -10,6 +10,7 @@ import {
   type PostgresServer,
 } from '../storage/postgres-server.ts'
 import { queueFeatures } from './features.ts'
+import { jobPromises } from './jobs.ts'
 import { keyFeatures } from './key-features.ts'
 import { transactionFeatures } from './transaction-features.ts'
 
@@ -66,6 +67,7 @@ describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
   })
   queueFeatures(() => nodes)
   keyFeatures(() => nodes)
+  describe('jobs', () => jobPromises(() => nodes))
   transactionFeatures(
     () => nodes,
     () => server.url,

@@ -1,34 +1,11 @@
-/** Jobs in queues in memory, in SQLite and in PostgreSQL, each asked at two nodes. */
+/** Jobs in queues in memory and in SQLite, each asked at two nodes. features.test.ts asks the same of PostgreSQL. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe } from 'vitest'
-import { createNode, type Node, type SettingsInput } from '../../src/index.ts'
-import {
-  createPostgresServer,
-  isPostgresNeeded,
-  type PostgresServer,
-} from '../storage/postgres-server.ts'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect, connectCluster, type Node, type SettingsInput } from '../../src/index.ts'
+import { start, startPair, stopAll } from './job-nodes.ts'
 import { jobPromises } from './jobs.ts'
-
-async function start(name: string, more: SettingsInput = {}): Promise<Node> {
-  const settings = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' } as const
-  const node = await createNode({ ...settings, name, enableDefaultQueue: true, ...more })
-  await node.start()
-  return node
-}
-
-/** Two nodes that know each other's functions. */
-async function startPair(settingsOf: (name: string) => SettingsInput): Promise<[Node, Node]> {
-  const ada = await start('Ada', settingsOf('Ada'))
-  const bob = await start('Bob', { ...settingsOf('Bob'), peers: [ada.url] })
-  await ada.queues?.durable.create('of-ada')
-  await bob.queues?.durable.create('of-bob')
-  await Promise.all([ada.queues?.isKnown('of-bob', 60_000), bob.queues?.isKnown('of-ada', 60_000)])
-  return [ada, bob]
-}
-
-const stopAll = (nodes: readonly Node[]) => Promise.all(nodes.map((node) => node.stop()))
 
 describe('jobs in memory', () => {
   let nodes: [Node, Node]
@@ -37,6 +14,29 @@ describe('jobs in memory', () => {
   })
   afterAll(() => stopAll(nodes))
   jobPromises(() => nodes)
+
+  it('are open to the tokens that list their functions', async () => {
+    const node = await start('Cy', {
+      authTokens: { sender: 's', submitter: 'j', worker: 'w' },
+      tokenRights: {
+        sender: { call: ['queue_send'] },
+        submitter: { call: ['queue_job_submit'] },
+        worker: { call: ['queue_receive'] },
+      },
+    })
+    onTestFinished(() => node.stop())
+    node.queues?.create('jobs')
+    await using sender = await connect({ url: node.url, authToken: 's' })
+    await using submitter = await connect({ url: node.url, authToken: 'j' })
+    await using worker = await connect({ url: node.url, authToken: 'w' })
+    const forbidden = { code: 'forbidden' }
+    const job = await submitter.submit('jobs', 1)
+    await expect(job.cancel()).rejects.toMatchObject(forbidden)
+    await expect(sender.submit('jobs', 2)).rejects.toMatchObject(forbidden)
+    await expect(sender.job('jobs', job.id).result()).rejects.toMatchObject(forbidden)
+    worker.consume('jobs', () => 'done')
+    expect(await job.result()).toBe('done')
+  })
 })
 
 describe('jobs in SQLite', () => {
@@ -53,22 +53,21 @@ describe('jobs in SQLite', () => {
     rmSync(folder, { recursive: true })
   })
   jobPromises(() => nodes)
-})
 
-describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
-  let server: PostgresServer
-  let nodes: [Node, Node]
-  const shared = (): SettingsInput => ({
-    persistenceConfig: { mode: 'postgres', postgresUrl: server.url },
+  it('outlive a restart of their node, with their outcomes and those who wait', async () => {
+    const [ada, bob] = nodes
+    await using client = await connectCluster({ seeds: [ada.url, bob.url] })
+    const [early, late] = [await client.submit('of-bob', 1), await client.submit('of-ada', 2)]
+    const both = await client.submit('of-bob', 3, { after: [early, late] })
+    const consumer = ada.consume('of-bob', () => 'early')
+    await early.result()
+    await consumer.stop()
+    const result = both.result()
+    await bob.stop()
+    ada.consume('of-ada', () => 'late')
+    nodes[1] = await start('Bob', { ...stored('Bob'), peers: [ada.url] })
+    nodes[1].consume('of-bob', ({ results }) => results)
+    expect(await result).toEqual(['early', 'late'])
+    expect(await early.result()).toBe('early')
   })
-  beforeAll(async () => {
-    server = await createPostgresServer()
-    await server.start()
-    nodes = await startPair(shared)
-  })
-  afterAll(async () => {
-    await stopAll(nodes)
-    await server.dispose()
-  })
-  jobPromises(() => nodes)
 })

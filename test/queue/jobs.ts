@@ -144,10 +144,12 @@ export function jobPromises(nodes: () => readonly [Node, Node]): void {
     expect(await job.status()).toMatchObject({ state: 'failed', attempts: 1 })
   })
 
-  it('reports jobs that expired, were purged or never were, and keeps nothing of messages', async () => {
+  it('reports jobs that expired, were replaced or purged or never were, and keeps nothing of messages', async () => {
     const expiring = await sender.submit(await newQueue({ messageTtlSeconds: 0.001 }), 1)
     const queue = await newQueue()
-    const purged = await sender.submit(queue, 1)
+    const replaced = await sender.submit(queue, 0, { replaceKey: 'k' })
+    const purged = await sender.submit(queue, 1, { replaceKey: 'k' })
+    expect(await failureOf(replaced)).toBeInstanceOf(JobRemovedError)
     const blocked = await sender.submit(queue, 2, { after: [purged] })
     const plain = sender.job(queue, await sender.send(queue, 3))
     expect(await failureOf(plain)).toBeInstanceOf(JobNotFoundError)

@@ -300,7 +300,7 @@ export class LocalQueue implements Queue {
 
   close(): number {
     const { journal, limits, messages, receivers, rounds } = this.#state
-    const left = this.#enqueuer.waiting + limits.inFlight
+    const left = this.#enqueuer.waiting + limits.inFlight + this.#state.jobs.blocked.size
     this.#state.isClosed = true
     for (const { early } of messages.values()) early?.refuse()
     this.#acknowledgements.answerStored()

@@ -3,6 +3,7 @@
  * is not delivered meanwhile. What consumers have already they acknowledge here. The node that asks for this is in merging/queue-transfer.ts.
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
+import type { JobEntry } from '../jobs/job-records.ts'
 import type { MessageStore } from '../storage/message-store.ts'
 import { type Contents, inOrder } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
@@ -123,7 +124,18 @@ export class MessageTransfer {
     return this.#enqueuer.sends.keys()
   }
 
+  /** Blocked jobs and outcomes. They leave after the last message, for until then jobs end here. */
+  jobs(): readonly JobEntry[] {
+    return this.#state.jobs.leaving()
+  }
+
   // --- messages that arrive ---
+
+  /** @throws StorageError (by way of the promise) */
+  async takeOverJobs(entries: readonly JobEntry[]): Promise<void> {
+    this.#state.jobs.takeOver(entries)
+    await this.#state.journal?.written()
+  }
 
   /** Takes messages of another queue, but for those that their senders repeated here. As {@link Enqueuer.takeOver}. */
   takeOver(messages: readonly QueueMessage[]): Promise<void> {

@@ -45,13 +45,21 @@ export function jobFunctions(
   return [
     submitFunction(access, jobs, deps),
     statusFunction(access, jobs, deps),
-    queueFunction(
-      access,
+    declare(
       'queue_job_cancel',
       'Cancels a job that is blocked, waits or runs. It is not delivered again.',
-      { job_id: 'str', reason: optional('str | None', 'why; whoever waits for the job reads it') },
-      (queue, _call, id: string, reason: string | null) =>
-        jobs.cancel(queue, id, (reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)),
+      'dict',
+      {
+        queue_name: name,
+        job_id: 'str',
+        reason: optional('str | None', 'why; whoever waits for the job reads it'),
+        local_only: localOnly,
+      },
+      (call: Call, queueName: string, id: string, given: string | null, isLocal: boolean) => {
+        if (!isMessageId(id)) throw new JobArgumentError(queueName, 'job_id', 'the id of a job')
+        const reason = (given || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
+        return jobs.cancel(queueName, isLocal, call, id, reason)
+      },
     ),
     queueFunction(
       access,
@@ -166,7 +174,7 @@ function statusFunction(
         bytesMax: access.bytesFor(call, bytes),
       }
       try {
-        return await jobs.statusAnywhere(queueName, isLocal, call, request)
+        return await jobs.search.status(queueName, isLocal, call, request)
       } catch (error) {
         if (!(error instanceof QueueNotFoundError) || isLocal || jobs.isStopping) throw error
         // A node that has just started learns of the queues of others within a moment.

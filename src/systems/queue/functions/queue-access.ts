@@ -21,7 +21,7 @@ export class QueueNotFoundError extends MpregError {
 }
 
 /** The nodes with the queue can not be reached. */
-class QueueUnreachableError extends MpregError {
+export class QueueUnreachableError extends MpregError {
   override readonly name = 'QueueUnreachableError'
   readonly code = 'queue_unreachable'
 

@@ -40,6 +40,8 @@ export interface JobRecord {
   progressCount?: number | undefined
 }
 
+export type JobEntry = readonly [id: string, record: JobRecord]
+
 export type JobOutcome = Pick<JobRecord, 'attempts' | 'error' | 'result'>
 
 export interface JobRecordsInit {
@@ -178,6 +180,16 @@ export class JobRecords {
     this.#makeRoom()
     this.watchers.notify(id)
     if (wasBlocked !== isBlocked) this.#blockedListener?.(id, isBlocked)
+  }
+
+  /** Those without a message: the others go to the queue of another node with their messages. */
+  leaving(): JobEntry[] {
+    return [...this.blocked, ...this.ended]
+  }
+
+  /** Adds the records of another queue, but for ids that are known here. */
+  takeOver(entries: readonly JobEntry[]): void {
+    for (const [id, record] of entries) if (this.get(id) === undefined) this.set(id, record)
   }
 
   close(): void {

@@ -70,11 +70,13 @@ export class LocalJobs implements JobStore {
   async cancel(id: string, reason: string): Promise<boolean> {
     const { journal, messages, name, reserved } = this.#state
     while (this.#state.beingRecorded?.message.message_id === id) await journal?.written()
-    if (reserved.has(id)) throw new JobMovingError(name, id)
     this.#endLost([id])
     const record = this.#records.queued.get(id) ?? this.#records.blocked.get(id)
     if (record === undefined) return false
     const stored = record.state === 'queued' ? messages.get(id) : undefined
+    // The other queue may have it already.
+    if (reserved.has(id) || (this.#state.isTransferring && stored?.place !== 'in_flight'))
+      throw new JobMovingError(name, id)
     this.#records.end(id, 'cancelled', { attempts: stored?.attempt ?? 0, error: reason })
     if (stored?.place === 'in_flight') this.#lifecycle.withdraw(stored)
     else if (stored !== undefined) this.#contents.remove(stored)

@@ -239,6 +239,10 @@ export class QueueMerging {
       await moves.takeOverKeys(request.keys)
       return 'done'
     }
+    if (request.kind === 'jobs') {
+      await moves.takeOverJobs(request.jobs)
+      return 'done'
+    }
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
     queues.addSources(name, request.sources)

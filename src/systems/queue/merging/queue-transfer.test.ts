@@ -23,7 +23,7 @@ async function setUp(answer: (kind: string, tries: number) => unknown) {
   const move = new QueueTransfer(
     {
       env,
-      fabric: { nodeId: 'b', nodeProblem: () => undefined },
+      fabric: { catalog: { functionsNamed: () => [] }, nodeId: 'b', nodeProblem: () => undefined },
       queues: queues.moving as LocalQueues,
       claims,
       ask(_node, { kind }) {

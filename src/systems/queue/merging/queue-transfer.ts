@@ -10,6 +10,7 @@ import type { RawJson } from '../../../wire/index.ts'
 import type { LeavingMessage, MessageTransfer } from '../core/message-transfer.ts'
 import type { Queue } from '../core/queue.ts'
 import type { FollowQueue } from '../core/subscriptions.ts'
+import type { JobEntry } from '../jobs/job-records.ts'
 import type { LocalQueues } from '../local/queues.ts'
 import type { HeldQueue } from '../observability/division-doctor.ts'
 import type { QueueSources } from '../storage/queue-definitions.ts'
@@ -31,6 +32,7 @@ export type MoveRequest = {
   /** By which repetitions of messages are known that the queue had accepted. */
   | { readonly kind: 'keys'; readonly keys: readonly string[] }
   | { readonly kind: 'messages'; readonly messages: readonly MovedMessage[] }
+  | { readonly kind: 'jobs'; readonly jobs: readonly JobEntry[] }
   | { readonly kind: 'end' }
 )
 
@@ -47,7 +49,9 @@ const MOVE_ANSWERS = ['done', 'no_queue', 'not_here'] as const
 
 export interface QueueTransferDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
-  readonly fabric: Pick<FabricHost, 'nodeId' | 'nodeProblem'>
+  readonly fabric: Pick<FabricHost, 'nodeId' | 'nodeProblem'> & {
+    readonly catalog: Pick<FabricHost['catalog'], 'functionsNamed'>
+  }
   readonly queues: LocalQueues
   readonly claims: Claims
   readonly ask: AskNode
@@ -146,7 +150,7 @@ export class QueueTransfer {
       await this.#sendKeys()
     }
     const isPossible = begun === 'done' || (this.#isUndecided && !this.#isForced)
-    const isMoved = isPossible && (await this.#sendMessages())
+    const isMoved = isPossible && (await this.#sendMessages()) && (await this.#sendJobs())
     if (this.#stopping.aborted) return
     if (this.#isDeleted) {
       await this.#deps.ask(this.target, this.#about('end'))
@@ -192,6 +196,26 @@ export class QueueTransfer {
       await this.#moves.moved(batch).catch(() => {})
     }
     return false
+  }
+
+  /** False: the other node does not take them. */
+  async #sendJobs(): Promise<boolean> {
+    const { bytesMax, fabric } = this.#deps
+    const jobs = this.#moves.jobs()
+    if (jobs.length === 0) return true
+    const offers = fabric.catalog.functionsNamed('queue_job_status')
+    const isOld = !offers.some(({ node_id }) => node_id === this.target)
+    if (isOld && fabric.nodeProblem(this.target) === undefined) {
+      const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
+      this.#log.warn(
+        `queue ${this.#queue.name} loses ${blocked} blocked jobs and ${outcomes} outcomes: it is merged into that of ${this.target}, whose release has no jobs`,
+      )
+      return true
+    }
+    for (const batch of batchesOf(jobs, bytesMax))
+      if ((await this.#answerTo(() => ({ ...this.#about('jobs'), jobs: batch }))) !== 'done')
+        return false
+    return true
   }
 
   /** Asks until there is an answer. @param requestNow is called for each try. @returns undefined: the other node is gone, and no message is there that is here, too; or this node stops. */
@@ -279,6 +303,22 @@ export class QueueTransfer {
 /** Anything else is no answer of the other node: one on the way could not pass on the request, or the answer. */
 function isMoveAnswer(answer: unknown): answer is MoveAnswer {
   return (MOVE_ANSWERS as readonly unknown[]).includes(answer)
+}
+
+function* batchesOf(jobs: readonly JobEntry[], bytesMax: number): Iterable<JobEntry[]> {
+  let batch: JobEntry[] = []
+  let bytes = 0
+  for (const job of jobs) {
+    const size = Buffer.byteLength(JSON.stringify(job))
+    if (bytes + size > bytesMax && batch.length > 0) {
+      yield batch
+      batch = []
+      bytes = 0
+    }
+    batch.push(job)
+    bytes += size
+  }
+  yield batch
 }
 
 function withoutPayload({

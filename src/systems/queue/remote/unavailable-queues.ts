@@ -95,6 +95,17 @@ export class UnavailableQueues {
     return [...announced, ...this.#gone(queue).filter(({ entry }) => !known.has(entry.node_id))]
   }
 
+  /** Queues of a name whose nodes have gone within the last ten minutes, and that the catalog does not list: most of them come back. */
+  lately(queue: string): readonly UnavailableQueue[] {
+    const { clusterId, fabric } = this.#deps
+    const listed = new Set(fabric.catalog.queues(queue, clusterId).map(({ node_id }) => node_id))
+    const isLate = (node: string): boolean =>
+      this.#nowMs() - (this.#queues.get(queue)?.get(node)?.goneMs ?? 0) <= IN_MEMORY_MS
+    return this.#gone(queue).filter(
+      ({ entry }) => !listed.has(entry.node_id) && isLate(entry.node_id),
+    )
+  }
+
   /** Those that the catalog does not list any more. */
   forgotten(): readonly UnavailableQueue[] {
     return [...this.#queues.keys()].flatMap((name) => this.#gone(name))

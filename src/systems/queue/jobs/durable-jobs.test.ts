@@ -1,0 +1,85 @@
+/** Jobs of a durable queue whose node is killed. */
+import { describe, expect, it } from 'vitest'
+import { createVirtualEnv } from '../../../base/index.ts'
+import { createMemoryData, openMemoryStorage } from '../../../storage/index.ts'
+import { isOpenJob, JOB_HEADER, type QueueConfig, RawJson } from '../../../wire/index.ts'
+import { QUEUES_PRESETS } from '../core/config.ts'
+import { LocalQueue } from '../core/local-queue.ts'
+import { JobDependencies } from './job-dependencies.ts'
+import { jobOptions } from './job-store.ts'
+
+const ONE = new RawJson('1')
+
+/** A run of a node with one queue. @param writesLeft the storage loses all writes after so many, as if the node had been killed */
+function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY, more = {}) {
+  const env = createVirtualEnv({ seed: 1 })
+  let left = writesLeft
+  const storage = openMemoryStorage(data, ([, method]) => {
+    if ((method === 'add' || method === 'change') && --left < 0) throw new Error('killed')
+  })
+  storage.now.queues.define('q', '{}')
+  const [{ messages = 0 } = {}] = storage.now.queues.queues()
+  const place = { storage, messages, nowMs: () => env.clock.wall() * 1000 }
+  const config: QueueConfig = { ...QUEUES_PRESETS.reliable.queue, ...more }
+  const queue = new LocalQueue({ env, name: 'q', config, place })
+  new JobDependencies(env, async (_name, ids) => {
+    await new Promise<void>((resolve) => env.timers.after(10, resolve))
+    return (await queue.jobs.reports(ids)).filter(({ state }) => !isOpenJob(state))
+  }).add(queue)
+  const submit = (id: string, options = {}) =>
+    queue.durably.send('q', ONE, 'at_least_once', jobOptions(options, []), id)
+  /** Completes each job with the results that it got, for a second. */
+  async function work(onCompleted: (id: string) => void): Promise<void> {
+    for (let round = 0; round < 10; round++) {
+      await env.advance(100)
+      for (const { message_id: id, options } of await queue.receive({ subscriberId: 'c' })) {
+        await queue.jobs.complete(id, 'c', undefined, `${options.headers[JOB_HEADER]}`)
+        onCompleted(id)
+      }
+    }
+  }
+  const states = async (...ids: string[]) =>
+    (await queue.jobs.reports(ids)).map(({ result, state }) => result?.text ?? state)
+  return { data, env, isKilled: () => left < 0, queue, states, submit, work }
+}
+
+describe('jobs of a durable queue', () => {
+  it('all complete, and none again that was answered, at whichever write the node is killed', async () => {
+    const after = [{ queue_name: 'q', job_id: 'a' }]
+    const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after, results: {} }
+    let writes = 0
+    for (let isKilled = true; isKilled; writes++) {
+      const first = start(undefined, writes)
+      const answered: string[] = []
+      async function live(): Promise<void> {
+        if (!(await first.submit('a')).success) return
+        await first.queue.jobs.block('b', blocked)
+        answered.push('b submitted')
+        await first.work((id) => answered.push(id))
+      }
+      await live().catch(() => {})
+      isKilled = first.isKilled()
+      if (!answered.includes('b submitted')) continue
+      const second = start(first.data)
+      await second.work((id) => answered.push(id))
+      expect(answered, `killed after ${writes} writes`).toEqual(['b submitted', 'a', 'b'])
+      expect(await second.states('a', 'b')).toEqual(['[]', '[[]]'])
+    }
+    expect(writes).toBeGreaterThan(6)
+  })
+
+  it('are cancelled, purged and expire while their messages are in the store only', async () => {
+    const first = start()
+    for (const id of ['cancelled', 'purged']) await first.submit(id, { delay_seconds: 600 })
+    await first.submit('expired')
+    await first.env.advance(0)
+    const { data, env, queue, states } = start(first.data, undefined, { message_ttl_seconds: 5 })
+    expect(await queue.jobs.cancel('cancelled', 'no')).toBe(true)
+    expect(queue.statistics().current_queue_size).toBe(2)
+    const purging = start(structuredClone(data))
+    await purging.queue.purge()
+    expect(await purging.states('cancelled', 'purged')).toEqual(['cancelled', 'removed'])
+    await env.advance(6_000)
+    expect(await states('cancelled', 'expired')).toEqual(['cancelled', 'expired'])
+  })
+})

@@ -1,0 +1,110 @@
+/** Answers the question how the jobs of one queue of this node stand: at once, or as soon as there is news. */
+import type { Env } from '../../../base/index.ts'
+import { encodeJson, isOpenJob, type JobReport } from '../../../wire/index.ts'
+import type { Queue } from '../core/queue.ts'
+import type { QueueAccess } from '../functions/queue-access.ts'
+import type { NodeQueues } from '../local/node-queues.ts'
+import { jobReport } from './job-store.ts'
+
+export interface StatusRequest {
+  readonly ids: readonly string[]
+  /** 0: all jobs are reported at once. Otherwise only those that have ended or have another version, as soon as there is one. */
+  readonly waitMs: number
+  /** What the caller has seen, by id. Of other jobs it wants only the end. */
+  readonly versions: Readonly<Record<string, string>>
+  /** Reports that do not fit are left out. */
+  readonly bytesMax: number
+}
+
+/** Of a report besides its texts. */
+const REPORT_BYTES = 512
+
+export class JobReports {
+  readonly #timers: Env['timers']
+  readonly #queues: NodeQueues
+  readonly #access: QueueAccess
+  /** The node stops. Its queues close then, but their jobs are not removed. */
+  isStopping = false
+
+  constructor(timers: Env['timers'], queues: NodeQueues, access: QueueAccess) {
+    this.#timers = timers
+    this.#queues = queues
+    this.#access = access
+  }
+
+  /** @param signal ends the wait. @throws StorageError, TooManyJobWaitersError (by way of the promise) */
+  async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<JobReport[]> {
+    const reports =
+      request.waitMs === 0
+        ? await this.now(queue, request.ids)
+        : await this.#awaitNews(queue, request, signal)
+    return fitting(reports, request.bytesMax)
+  }
+
+  /** One for each id. @throws StorageError (by way of the promise) */
+  async now(queue: Queue, ids: readonly string[]): Promise<JobReport[]> {
+    const reports = await queue.jobs.reports(ids)
+    const isMerging = (this.#access.joined?.merging?.partsOf(queue.name).length ?? 0) > 0
+    if (!isMerging && queue.moves?.isLeaving !== true) return reports
+    // It may be on its way between the two nodes.
+    return reports.map((report) =>
+      report.state === 'unknown' ? jobReport(report.job_id, 'waiting') : report,
+    )
+  }
+
+  async #awaitNews(
+    queue: Queue,
+    request: StatusRequest,
+    signal: AbortSignal,
+  ): Promise<JobReport[]> {
+    let changed = Promise.withResolvers<void>()
+    let isOver = signal.aborted
+    const end = (): void => {
+      isOver = true
+      changed.resolve()
+    }
+    const unwatch = queue.jobs.watch(request.ids, () => changed.resolve())
+    const cancelTimer = this.#timers.after(request.waitMs, end)
+    signal.addEventListener('abort', end)
+    try {
+      while (!this.isStopping) {
+        changed = Promise.withResolvers()
+        const reports = await this.now(queue, request.ids)
+        const isGone = this.#queues.get(queue.name) !== queue
+        if (isGone && (this.isStopping || queue.moves?.isLeaving === true)) break
+        if (isGone) return reports.map(withoutQueue)
+        const news = reports.filter((report) => isNews(report, request))
+        if (news.length > 0 || isOver) return news
+        await changed.promise
+      }
+      return []
+    } finally {
+      unwatch()
+      cancelTimer()
+      signal.removeEventListener('abort', end)
+    }
+  }
+}
+
+/** Whether a report ends the wait of a request. */
+export function isNews({ job_id: id, state, version }: JobReport, request: StatusRequest): boolean {
+  const { versions } = request
+  return !isOpenJob(state) || (Object.hasOwn(versions, id) && versions[id] !== version)
+}
+
+/** The first reports, as many as so many bytes hold, and at least one. */
+export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
+  let bytes = 0
+  const end = reports.findIndex(({ error, progress, result, waits_for }) => {
+    bytes += REPORT_BYTES + Buffer.byteLength(encodeJson([error, progress, waits_for]))
+    bytes += Buffer.byteLength(result?.text ?? '')
+    return bytes > bytesMax
+  })
+  return end === -1 ? reports : reports.slice(0, Math.max(1, end))
+}
+
+/** The report of a job whose queue was deleted while somebody waited for it. */
+function withoutQueue(report: JobReport): JobReport {
+  if (report.state !== 'unknown' && !isOpenJob(report.state)) return report
+  return jobReport(report.job_id, 'removed', { error: 'its queue was deleted' })
+}
