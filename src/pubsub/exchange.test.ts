@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../base/index.ts'
 import type { Message, Subscription } from '../wire/index.ts'
 import { Backlog, type BacklogOptions } from './backlog.ts'
-import { Exchange, type RuledTopics, type Subscriber, topicProblem } from './exchange.ts'
+import { type RuledTopics, type Subscriber, TopicExchange, topicProblem } from './exchange.ts'
 
 function setUp(backlog: Partial<BacklogOptions> = {}, ruled?: RuledTopics) {
   const env = createVirtualEnv({ seed: 7, startWall: 1000 })
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000_000, retentionSeconds: 3600, messagesPerTopicMax: 1000, ...backlog },
     subscriptionsPerOwnerMax: 3,
   })

@@ -87,8 +87,43 @@ interface Held {
   deliveries: number
 }
 
-export class Exchange {
+/** Part of the contract with systems. An interface, so that the tests of a program's own system can bring a stand-in. */
+export interface Exchange {
   /** Recent messages, for subscribers that come later. */
+  readonly backlog: Pick<Backlog, 'from' | 'restore' | 'whenAdded' | 'snapshot'>
+  /**
+   * A subscription with an id of the same owner replaces the old one. An id that another live owner holds is refused, and so is what exceeds a
+   * limit.
+   * @param admit throws where the owner may not have it. It is called within the limits only, since patterns take time to judge
+   */
+  subscribe(owner: Subscriber, subscription: Subscription, admit?: () => void): SubscribeOutcome
+  /** False for an id the owner does not hold. */
+  unsubscribe(owner: Subscriber, subscriptionId: string): boolean
+  /** Ends all subscriptions of an owner; the number ended. */
+  removeOwner(owner: Subscriber): number
+  /** Delivers to every matching subscription and keeps the message for late ones. Returns the number of deliveries. */
+  publish(message: Message): number
+  /** Messages a new subscription missed: each once, in order of arrival; those of ruled topics that the backlog does not keep go first. */
+  backlogFor(owner: Subscriber, subscription: Subscription): Message[]
+  /** The same for another node: without ruled topics, which each node shows by its own rules. */
+  keptFor(patterns: Subscription['patterns'], seconds: number): Message[]
+  /** From now on these topics follow rules of their own, which replace any earlier ones. */
+  rule(topics: RuledTopics): void
+  /** Whether a message on a topic would have any receiver. */
+  isWanted(topic: string): boolean
+  /** All subscriptions, oldest first. */
+  subscriptions(): Iterable<Subscription>
+  /** The same, with the messages that each has got. */
+  deliveries(): Iterable<readonly [Subscription, number]>
+  /** What an owner subscribes to. */
+  patternsOf(owner: Subscriber): readonly string[]
+  /** Calls the observer at once for each subscription that comes or goes; the returned function stops that. An observer must not throw. */
+  observe(observer: SubscriptionObserver): () => void
+  readonly subscriptionCount: number
+  snapshot(): ExchangeSnapshot
+}
+
+export class TopicExchange implements Exchange {
   readonly backlog: Pick<Backlog, 'from' | 'restore' | 'whenAdded' | 'snapshot'>
   readonly #backlog: Backlog
 
@@ -114,11 +149,6 @@ export class Exchange {
     this.backlog = this.#backlog
   }
 
-  /**
-   * A subscription with an id of the same owner replaces the old one. An id that another live owner holds is refused, and so is what exceeds a
-   * limit.
-   * @param admit throws where the owner may not have it. It is called within the limits only, since patterns take time to judge
-   */
   subscribe(owner: Subscriber, subscription: Subscription, admit?: () => void): SubscribeOutcome {
     const problem = this.#patternsProblem(subscription)
     if (problem !== undefined) return { ok: false, error: problem }
@@ -151,7 +181,6 @@ export class Exchange {
     return { ok: true }
   }
 
-  /** False for an id the owner does not hold. */
   unsubscribe(owner: Subscriber, subscriptionId: string): boolean {
     const entry = this.#held.get(subscriptionId)
     if (entry === undefined || entry.owner !== owner) return false
@@ -160,14 +189,12 @@ export class Exchange {
     return true
   }
 
-  /** Ends all subscriptions of an owner; the number ended. */
   removeOwner(owner: Subscriber): number {
     const ids = [...(this.#byOwner.get(owner) ?? [])]
     for (const id of ids) this.#end(this.#held.get(id) as Held)
     return ids.length
   }
 
-  /** Delivers to every matching subscription and keeps the message for late ones. Returns the number of deliveries. */
   publish(message: Message): number {
     // A subscriber may publish while it is served: then the counter has gone on.
     const publication = ++this.#published
@@ -188,7 +215,6 @@ export class Exchange {
     return count
   }
 
-  /** Messages a new subscription missed: each once, in order of arrival; those of ruled topics that the backlog does not keep go first. */
   backlogFor(owner: Subscriber, subscription: Subscription): Message[] {
     const kept = this.#backlog.replay(subscription.patterns, subscription.backlogSeconds)
     if (this.#ruled === undefined) return kept
@@ -202,34 +228,28 @@ export class Exchange {
     return missed
   }
 
-  /** The same for another node: without ruled topics, which each node shows by its own rules. */
   keptFor(patterns: Subscription['patterns'], seconds: number): Message[] {
     const kept = this.#backlog.replay(patterns, seconds)
     const prefix = this.#ruled?.prefix
     return prefix === undefined ? kept : kept.filter(({ topic }) => !topic.startsWith(prefix))
   }
 
-  /** From now on these topics follow rules of their own, which replace any earlier ones. */
   rule(topics: RuledTopics): void {
     this.#ruled = topics
   }
 
-  /** Whether a message on a topic would have any receiver. */
   isWanted(topic: string): boolean {
     return this.#exact.has(topic) || this.#trie.match(topic).length > 0
   }
 
-  /** All subscriptions, oldest first. */
   *subscriptions(): Iterable<Subscription> {
     for (const { subscription } of this.#held.values()) yield subscription
   }
 
-  /** The same, with the messages that each has got. */
   *deliveries(): Iterable<readonly [Subscription, number]> {
     for (const { deliveries, subscription } of this.#held.values()) yield [subscription, deliveries]
   }
 
-  /** What an owner subscribes to. */
   patternsOf(owner: Subscriber): readonly string[] {
     const ids = [...(this.#byOwner.get(owner) ?? [])]
     return ids
@@ -237,7 +257,6 @@ export class Exchange {
       .map(({ pattern }) => pattern)
   }
 
-  /** Calls the observer at once for each subscription that comes or goes; the returned function stops that. An observer must not throw. */
   observe(observer: SubscriptionObserver): () => void {
     this.#observers.add(observer)
     return () => void this.#observers.delete(observer)

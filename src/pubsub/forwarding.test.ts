@@ -10,7 +10,7 @@ import {
   scanFabricFrame,
   type TopicEntry,
 } from '../wire/index.ts'
-import { Exchange, type Subscriber } from './exchange.ts'
+import { type Subscriber, TopicExchange } from './exchange.ts'
 import { PubsubForwarding } from './forwarding.ts'
 
 const MAX_HOPS = 5
@@ -129,7 +129,7 @@ function fabric(seed = 1) {
     const inbox: FabricMessage[] = []
     const links = new Set<string>()
     const routes = new Map<string, string>()
-    const exchange = new Exchange(env, {
+    const exchange = new TopicExchange(env, {
       backlog: { bytesMax: 1_000_000, retentionSeconds: 3600, messagesPerTopicMax: 1000 },
       subscriptionsPerOwnerMax: 100,
     })

@@ -7,13 +7,14 @@
 export type { BacklogOptions, BacklogSnapshot } from './backlog.ts'
 export { BacklogStore } from './backlog-store.ts'
 export {
-  Exchange,
+  type Exchange,
   type ExchangeOptions,
   type ExchangeSnapshot,
   type RuledTopics,
   type SubscribeOutcome,
   type Subscriber,
   type SubscriptionObserver,
+  TopicExchange,
   topicProblem,
 } from './exchange.ts'
 export {

@@ -22,7 +22,12 @@ import type { NodeView } from './node-view.ts'
 import { watchRealIo } from './real-io.ts'
 import { type Incarnation, type LogRecord, SimHost } from './sim-host.ts'
 import { SimMachine } from './sim-machine.ts'
-import { SimNetwork, type SimNetworkOptions, type Traffic } from './sim-network.ts'
+import {
+  ModelledNetwork,
+  type SimNetwork,
+  type SimNetworkOptions,
+  type Traffic,
+} from './sim-network.ts'
 import { type Fault, SimulationFaultError, World } from './world.ts'
 
 const PORT = 7000
@@ -225,7 +230,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     this.size = options.nodes
     this.seed = options.seed
     this.#world = new World(options.seed, options.log)
-    this.network = new SimNetwork(this.#world, {
+    this.network = new ModelledNetwork(this.#world, {
       codecSample: codecSample(options.nodes),
       ...defined(options.network),
     })

@@ -49,9 +49,36 @@ export interface Traffic {
 /** Sees every message as it is sent. */
 export type Tap = (from: SimHost, to: SimHost, body: string | object) => void
 
-export class SimNetwork {
-  readonly #traffic = new Map<string, Traffic>()
+/** What tests of programs do to the network, as `fabric.network`. */
+export interface SimNetwork {
   /** By host. */
+  readonly traffic: ReadonlyMap<string, Readonly<Traffic>>
+  /** Adds a host under its name. */
+  add(host: SimHost): void
+  /** The network for the program that is now on a host. */
+  of(incarnation: Incarnation): Network
+  /** Adds another name for a host, as DNS or a virtual address does. */
+  alias(name: string, host: SimHost): void
+  /** Changes the conditions from one host to another; other messages keep theirs. */
+  setConditions(from: SimHost, to: SimHost, conditions: Partial<Conditions>): void
+  /** Stops everything that `from` sends to `to`. */
+  cut(from: SimHost, to: SimHost): void
+  /** Hosts reach only those of their own island; hosts in none form one more island. */
+  partition(islands: readonly (readonly SimHost[])[]): void
+  /** Repairs a cut. */
+  mend(from: SimHost, to: SimHost): void
+  /** Repairs every cut and joins all islands; conditions stay. */
+  heal(): void
+  /** Resets the open connections between two hosts. */
+  breakConnections(a: SimHost, b: SimHost): number
+  /** Ends the connections of a program. `silent`: as in a power failure, without a signal to the others. */
+  abandon(incarnation: Incarnation, silent: boolean): void
+  readonly connectionsOpen: number
+  tap(tap: Tap): void
+}
+
+export class ModelledNetwork implements SimNetwork {
+  readonly #traffic = new Map<string, Traffic>()
   readonly traffic: ReadonlyMap<string, Readonly<Traffic>> = this.#traffic
 
   readonly #world: World
@@ -107,7 +134,6 @@ export class SimNetwork {
     }
   }
 
-  /** Adds a host under its name. */
   add(host: SimHost): void {
     this.#hosts.set(host.name, host)
     this.#trafficOf(host)
@@ -117,7 +143,6 @@ export class SimNetwork {
     }
   }
 
-  /** The network for the program that is now on a host. */
   of(incarnation: Incarnation): Network {
     return {
       listen: async (listenOptions, accept) => this.#listen(incarnation, listenOptions, accept),
@@ -126,24 +151,20 @@ export class SimNetwork {
     }
   }
 
-  /** Adds another name for a host, as DNS or a virtual address does. */
   alias(name: string, host: SimHost): void {
     this.#hosts.set(name, host)
   }
 
-  /** Changes the conditions from one host to another; other messages keep theirs. */
   setConditions(from: SimHost, to: SimHost, conditions: Partial<Conditions>): void {
     const key = pathKey(from, to)
     this.#special.set(key, { ...(this.#special.get(key) ?? this.#common), ...conditions })
   }
 
-  /** Stops everything that `from` sends to `to`. */
   cut(from: SimHost, to: SimHost): void {
     this.#cuts.add(pathKey(from, to))
     this.#pathsChanged()
   }
 
-  /** Hosts reach only those of their own island; hosts in none form one more island. */
   partition(islands: readonly (readonly SimHost[])[]): void {
     for (const host of this.#hosts.values()) host.island = 0
     islands.forEach((island, index) => {
@@ -152,20 +173,17 @@ export class SimNetwork {
     this.#pathsChanged()
   }
 
-  /** Repairs a cut. */
   mend(from: SimHost, to: SimHost): void {
     this.#cuts.delete(pathKey(from, to))
     this.#pathsChanged()
   }
 
-  /** Repairs every cut and joins all islands; conditions stay. */
   heal(): void {
     this.#cuts.clear()
     for (const host of this.#hosts.values()) host.island = 0
     this.#pathsChanged()
   }
 
-  /** Resets the open connections between two hosts. */
   breakConnections(a: SimHost, b: SimHost): number {
     let broken = 0
     for (const connection of [...this.#open]) {
@@ -180,7 +198,6 @@ export class SimNetwork {
     return broken
   }
 
-  /** Ends the connections of a program. `silent`: as in a power failure, without a signal to the others. */
   abandon(incarnation: Incarnation, silent: boolean): void {
     for (const [key, bound] of this.#listeners)
       if (bound.owner === incarnation) this.#listeners.delete(key)

@@ -8,6 +8,7 @@ import type {
   EntryOfKind,
   Hubs,
   Membership,
+  MembershipChange,
   MessageRouter,
   PeerSender,
   Peers,
@@ -78,7 +79,9 @@ export interface FabricHost {
   readonly links: PeerSender
   /** Sends messages to nodes wherever they are, and passes on those of others. */
   readonly router: MessageRouter
-  readonly membership: Pick<Membership, 'observe' | 'stateOf'>
+  readonly membership: Pick<Membership, 'stateOf'>
+  /** Calls the observer when a node is suspected, fails, leaves or is back. The returned function stops that. */
+  observeMembers(observer: (change: MembershipChange) => void): () => void
   /** Why nothing can be sent to a node now; undefined when it can. */
   nodeProblem(nodeId: string): ExplainedReason | undefined
   /** Whether messages may go to a cluster. */

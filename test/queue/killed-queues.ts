@@ -1,6 +1,6 @@
 /** Queues in a directory, as a node has them, for processes that are killed and for who looks afterwards. */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
-import { Exchange } from '../../src/pubsub/index.ts'
+import { TopicExchange } from '../../src/pubsub/index.ts'
 import type { SqliteOptions, Storage } from '../../src/storage/index.ts'
 import { QUEUES_PRESETS } from '../../src/systems/queue/core/config.ts'
 import { createQueues, type Queues } from '../../src/systems/queue/local/queues.ts'
@@ -19,7 +19,7 @@ export function optionsIn(
 
 export function openQueues(storage: Storage): Queues {
   const env = createRealEnv({ log: silentLog })
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
     subscriptionsPerOwnerMax: 9,
   })

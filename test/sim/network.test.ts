@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { watchRealIo } from '../../src/sim/real-io.ts'
 import { type Incarnation, SimHost } from '../../src/sim/sim-host.ts'
-import { SimNetwork, type SimNetworkOptions } from '../../src/sim/sim-network.ts'
+import { ModelledNetwork, type SimNetworkOptions } from '../../src/sim/sim-network.ts'
 import { World } from '../../src/sim/world.ts'
 import type { CloseInfo, Connection } from '../../src/transport/index.ts'
 import { OutboundFrame } from '../../src/wire/index.ts'
@@ -16,7 +16,7 @@ interface End {
 /** Hosts `a` and `b`, a listener on `b`, and a connection from `a` to it. */
 async function twoHosts(options: SimNetworkOptions = {}) {
   const world = new World(1)
-  const network = new SimNetwork(world, options)
+  const network = new ModelledNetwork(world, options)
   const a = new SimHost(world, 'a')
   const b = new SimHost(world, 'b')
   network.add(a)

@@ -64,7 +64,7 @@ export class NodePresence {
   join(fabric: FabricHost): FabricPart {
     this.#fabric = fabric
     this.#stopObserving.push(
-      fabric.membership.observe(({ event }) => this.#review(fabric, event.node_id)),
+      fabric.observeMembers(({ event }) => this.#review(fabric, event.node_id)),
       fabric.catalog.observe(({ delta }) => {
         if (!this.#watches.isEmpty) for (const entry of delta.topics) this.#noteAnnounced(entry)
       }),

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import { Exchange } from '../../pubsub/index.ts'
+import { TopicExchange } from '../../pubsub/index.ts'
 import { subscribeProgram } from './in-process-subscriptions.ts'
 
 it('a program learns at once that its subscription is refused', () => {
   const env = createVirtualEnv({ seed: 1 })
   let room = 1
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 0, retentionSeconds: 0, messagesPerTopicMax: 0 },
     subscriptionsPerOwnerMax: 1,
     full: () => (exchange.subscriptionCount < room ? undefined : 'no room'),

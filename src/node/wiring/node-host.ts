@@ -4,7 +4,7 @@
  */
 import type { Env, Tracer } from '../../base/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../fabric/index.ts'
-import { Exchange, type PubsubForwarding } from '../../pubsub/index.ts'
+import { type Exchange, type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
 import { type Absence, type CallMiddleware, Executor, Registry } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { journalsOf, type NodeStorage, StorageError } from '../../storage/index.ts'
@@ -100,7 +100,7 @@ export class NodeHost {
       { clock: env.clock, refusals, includedRights, isBuiltin: builtins.isBuiltin },
       settings,
     )
-    this.exchange = new Exchange(env, {
+    this.exchange = new TopicExchange(env, {
       full: () => this.#fullText(),
       backlog: {
         bytesMax: settings.pubsubBacklogBytesMax,

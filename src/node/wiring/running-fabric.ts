@@ -169,6 +169,7 @@ export class RunningFabric {
       links,
       router: remote.router,
       membership: fabric.membership,
+      observeMembers: (observer) => fabric.membership.observe(observer),
       nodeProblem: (id) => nodeProblem(fabric, id),
       allowsCluster: (id) => remote.routesTo(id),
       planFor: (id) => fabric.routing.explain(id).forwarding_plan,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import { Exchange } from '../../pubsub/index.ts'
+import { TopicExchange } from '../../pubsub/index.ts'
 import type { ClientFrame, FabricHost, SystemHost } from '../../system/index.ts'
 import { TokenRights } from '../../visibility/index.ts'
 import { encodeRpcRequest, followedFrame, parseFrame } from '../../wire/index.ts'
@@ -8,7 +8,7 @@ import { RunningCommands } from './running-commands.ts'
 
 function createCommands(rights?: TokenRights) {
   const env = createVirtualEnv({ seed: 1 })
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { messagesPerTopicMax: 1, retentionSeconds: 1, bytesMax: 0 },
     subscriptionsPerOwnerMax: 1,
   })

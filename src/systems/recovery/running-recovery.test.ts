@@ -7,7 +7,8 @@ import { RunningRecovery } from './running-recovery.ts'
 const fabric = {
   nodeId: 'ws://alpha:1',
   peers: { events: { observe: () => () => {} }, links: () => [] },
-  membership: { observe: () => () => {}, stateOf: () => undefined },
+  membership: { stateOf: () => undefined },
+  observeMembers: () => () => {},
   dialing: {
     explain: () => [
       {

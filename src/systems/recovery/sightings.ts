@@ -34,7 +34,7 @@ export class Sightings {
     this.#deps = deps
     this.#stops = [
       fabric.peers.events.observe((event) => this.#noteLink(event)),
-      fabric.membership.observe(({ event: { node_id: id }, state }) => {
+      fabric.observeMembers(({ event: { node_id: id }, state }) => {
         const cluster = this.#clusters.get(id)
         if (state === 'suspect' && cluster !== undefined && cluster !== ownCluster) changed()
       }),

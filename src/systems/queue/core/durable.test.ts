@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, macroTurn, type VirtualEnv } from '../../../base/index.ts'
-import { Exchange } from '../../../pubsub/index.ts'
+import { TopicExchange } from '../../../pubsub/index.ts'
 import {
   createMemoryData,
   openMemoryStorage,
@@ -22,7 +22,7 @@ function house(change: (storage: Storage) => Kept = (storage) => storage) {
   const env = createVirtualEnv({ seed: 1 })
   const data = createMemoryData()
   function start(): Queues {
-    const exchange = new Exchange(env, {
+    const exchange = new TopicExchange(env, {
       backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
       subscriptionsPerOwnerMax: 9,
     })

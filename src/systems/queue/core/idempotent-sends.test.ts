@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, macroTurn } from '../../../base/index.ts'
-import { Exchange } from '../../../pubsub/index.ts'
+import { TopicExchange } from '../../../pubsub/index.ts'
 import { createMemoryData, openMemoryStorage, StorageError } from '../../../storage/index.ts'
 import { encodeMessage, type QueueConfig, type QueueMessage, RawJson } from '../../../wire/index.ts'
 import { createQueues, type Queues } from '../local/queues.ts'
@@ -14,7 +14,7 @@ function setUp({ isDurable = true, ...config }: Partial<QueueConfig> & { isDurab
   let writes: (() => void)[] | undefined
 
   function start() {
-    const exchange = new Exchange(env, {
+    const exchange = new TopicExchange(env, {
       backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
       subscriptionsPerOwnerMax: 9,
     })

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
-import { Exchange } from '../../../pubsub/index.ts'
+import { TopicExchange } from '../../../pubsub/index.ts'
 import { encodeMessage, type Message } from '../../../wire/index.ts'
 import { QUEUES_PRESETS, type QueuesConfig } from '../core/config.ts'
 import { createQueues } from './queues.ts'
 
 function setUp(config: QueuesConfig = QUEUES_PRESETS.reliable) {
   const env = createVirtualEnv({ seed: 1 })
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
     subscriptionsPerOwnerMax: 2,
   })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
-import { Exchange } from '../../../pubsub/index.ts'
+import { TopicExchange } from '../../../pubsub/index.ts'
 import { QUEUES_PRESETS } from '../core/config.ts'
 import type { Queue } from '../core/queue.ts'
 import { createQueues, type LocalQueues } from '../local/queues.ts'
@@ -10,7 +10,7 @@ import { QueueTransfer } from './queue-transfer.ts'
 /** A queue with one message that moves to a node which answers as it is told. */
 async function setUp(answer: (kind: string, tries: number) => unknown) {
   const env = createVirtualEnv({ seed: 1 })
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
     subscriptionsPerOwnerMax: 2,
   })

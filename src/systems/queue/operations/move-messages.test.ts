@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../../base/index.ts'
-import { Exchange } from '../../../pubsub/index.ts'
+import { TopicExchange } from '../../../pubsub/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../../storage/index.ts'
 import { type QueueConfig, RawJson } from '../../../wire/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../core/config.ts'
@@ -107,7 +107,7 @@ describe('messages that are moved', () => {
   it('are found behind others that are in the store only', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const storage = openMemoryStorage(createMemoryData())
-    const exchange = new Exchange(env, {
+    const exchange = new TopicExchange(env, {
       backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
       subscriptionsPerOwnerMax: 9,
     })

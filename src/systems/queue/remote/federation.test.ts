@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createTestRouter } from '../../../../test/support/message-router.ts'
 import { createVirtualEnv, macroTurn } from '../../../base/index.ts'
 import type { CatalogChange } from '../../../fabric/index.ts'
-import { Exchange } from '../../../pubsub/index.ts'
+import { TopicExchange } from '../../../pubsub/index.ts'
 import { openMemoryStorage } from '../../../storage/index.ts'
 import {
   type FabricMessage,
@@ -25,7 +25,7 @@ const FAR = 'ws://far:1'
 /** A node of the cluster `home` with links to NEAR, of its own cluster, and FAR, of `away`. */
 function setUp(entries: QueueEntry[] = [], storage?: QueuesDeps['storage']) {
   const env = createVirtualEnv({ seed: 1 })
-  const exchange = new Exchange(env, {
+  const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 0, retentionSeconds: 0, messagesPerTopicMax: 0 },
     subscriptionsPerOwnerMax: 10,
   })
