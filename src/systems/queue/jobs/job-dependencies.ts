@@ -4,7 +4,7 @@
  *
  * Each step can be repeated. Nodes that share a queue all take them, and the queue accepts the message once.
  */
-import { backOff, type Env, LongPolls } from '../../../base/index.ts'
+import { backOff, type Env, type LogScope, LongPolls } from '../../../base/index.ts'
 import {
   errorLine,
   isOpenJob,
@@ -57,10 +57,13 @@ interface Source {
   readonly polls: LongPolls<Dependency>
   /** Monotonic ms; undefined: the queue is known. */
   missingSinceMs: number | undefined
+  /** The last question has failed, which is logged once. */
+  isFailing: boolean
 }
 
 export class JobDependencies {
   readonly #env: Env
+  readonly #log: LogScope
   readonly #awaitJobs: AwaitJobs
   /** By queue, then by id. */
   readonly #followed = new Map<Queue, Map<string, Followed>>()
@@ -69,6 +72,7 @@ export class JobDependencies {
 
   constructor(env: Env, awaitJobs: AwaitJobs) {
     this.#env = env
+    this.#log = env.log.scope('queue')
     this.#awaitJobs = awaitJobs
   }
 
@@ -124,11 +128,9 @@ export class JobDependencies {
         return await this.#advance(job)
       } catch (error) {
         if (failures === 1 && !signal.aborted)
-          this.#env.log
-            .scope('queue')
-            .warn(
-              `job ${job.id} of queue ${job.queue.name} stays blocked, and is tried again: ${errorLine(error)}`,
-            )
+          this.#log.warn(
+            `job ${job.id} of queue ${job.queue.name} stays blocked, and is tried again: ${errorLine(error)}`,
+          )
         await backOff(this.#env, failures, signal).catch(() => {})
       }
     }
@@ -199,6 +201,7 @@ export class JobDependencies {
         for (const dependency of dependencies) this.#note(dependency, byId.get(dependency.job_id))
       }),
       missingSinceMs: undefined,
+      isFailing: false,
     }
     this.#sources.set(name, source)
     return source
@@ -213,8 +216,14 @@ export class JobDependencies {
     try {
       const reports = await this.#awaitJobs(name, ids, waitMs)
       source.missingSinceMs = undefined
+      source.isFailing = false
       return reports
     } catch (error) {
+      if (!source.isFailing && source.polls.size > 0)
+        this.#log.warn(
+          `blocked jobs can not learn the outcomes of queue ${name}, which is tried again: ${errorLine(error)}`,
+        )
+      source.isFailing = true
       const nowMs = this.#env.clock.monotonic()
       const sinceMs = source.missingSinceMs ?? nowMs
       source.missingSinceMs = error instanceof QueueNotFoundError ? sinceMs : undefined

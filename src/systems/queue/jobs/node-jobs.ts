@@ -85,7 +85,8 @@ export class NodeJobs {
     const all = jobOptions(options, [])
     const sent = await queue.durably.send(topic, payload, 'at_least_once', all, id ?? undefined)
     const { error_message: refusal, message_id: sentId } = sent
-    // A crash before the record is stored loses nothing, but the job is unknown until the node has read its message again.
+    // A queue on disk writes the record after the message, and answers `reports` once it has. Without the record, a job would be unknown after a
+    // crash until the node reads its message.
     if (refusal === null && queue.shared === undefined) await queue.jobs.reports([])
     if (refusal !== null || id === null || (await isKnown(queue, sentId)))
       return { job_id: sentId, error_message: refusal }
