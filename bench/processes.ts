@@ -13,15 +13,17 @@ import { measurePairs } from './pairs.ts'
 import { processorUs } from './processor-time.ts'
 import { Report } from './report.ts'
 import { startRole } from './role.ts'
-import type { SpinClient } from './roles/spin-client.ts'
+import type { SpinClient, SpinLoad } from './roles/spin-client.ts'
 import { summarize } from './statistics.ts'
 
-const IN_FLIGHT = 64
 const FUNCTION_US = 1_000
-/** The compiler needs some thousand calls, which take as many milliseconds here. */
-const WARM_UP_SECONDS = 8
-/** A run holds few calls, and at its end one process waits for the other. */
-const SECONDS_MIN = 2
+/** The compiler needs many calls. The second kind is just long enough to move between processes. */
+const WARM_UP: readonly SpinLoad[] = [
+  { calls: 30_000, us: 0 },
+  { calls: 20_000, us: 300 },
+]
+/** At the end of a run, one process waits for the other. */
+const CALLS_MIN = 3_000
 
 const PROGRAM = fileURLToPath(new URL('./roles/spinning-program.ts', import.meta.url))
 const MPREG = fileURLToPath(new URL('../bin/mpreg', import.meta.url))
@@ -35,11 +37,11 @@ export async function benchProcesses({ runs, seconds }: BenchOptions): Promise<v
   const two = await startContender([MPREG, 'run', PROGRAM, '--processes', '2'], sharedPort, 2)
   try {
     for (const contender of [one, two]) await contender.warmUp()
-    const runSeconds = Math.max(SECONDS_MIN, seconds)
+    const calls = Math.max(CALLS_MIN, Math.round((seconds * 1e6) / FUNCTION_US))
     const outcome = await measurePairs(
       runs,
-      () => two.measure(runSeconds),
-      () => one.measure(runSeconds),
+      () => two.measure(calls),
+      () => one.measure(calls),
     )
     report.pair('two_vs_one', 'calls/s', ['two_processes', 'one_process'], outcome, '>= 1.8')
     for (const [name, { clientUs, overheadUs }] of Object.entries({ two, one })) {
@@ -72,13 +74,15 @@ async function startContender(args: readonly string[], port: number, count: numb
   return {
     overheadUs,
     clientUs,
-    warmUp: () => client.ask('calls', { inFlight: IN_FLIGHT, seconds: WARM_UP_SECONDS }),
-    async measure(seconds: number): Promise<number> {
+    async warmUp(): Promise<void> {
+      for (const load of WARM_UP) await client.ask('throughput', load)
+    },
+    async measure(calls: number): Promise<number> {
       const [serverBefore, clientBefore] = [serverUs(), processorUs(client.pid)]
-      const calls = await client.ask('calls', { inFlight: IN_FLIGHT, seconds })
-      overheadUs.push((serverUs() - serverBefore) / calls.count - FUNCTION_US)
-      clientUs.push((processorUs(client.pid) - clientBefore) / calls.count)
-      return calls.count / calls.seconds
+      const rate = await client.ask('throughput', { calls, us: FUNCTION_US })
+      overheadUs.push((serverUs() - serverBefore) / calls - FUNCTION_US)
+      clientUs.push((processorUs(client.pid) - clientBefore) / calls)
+      return rate
     },
     async stop(): Promise<void> {
       await client.stop()

@@ -1,23 +1,29 @@
 /** Our client on one connection, calling spinning-program.ts. */
 import { connect } from '../../src/client-node.ts'
-import type { ThroughputInput } from '../load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export type SpinClient = typeof operations
 
+export interface SpinLoad {
+  readonly calls: number
+  /** Processor time of each. */
+  readonly us: number
+}
+
+const IN_FLIGHT = 64
+
 const client = await connect(roleInput<{ readonly url: string }>().url)
 
 const operations = {
-  /** Until the last answer: they come in batches, so a fixed window would cut one. */
-  async calls({ inFlight, seconds }: ThroughputInput) {
+  /** Calls a second, until the last answer: answers come in batches, so a fixed time would cut one. */
+  async throughput({ calls, us }: SpinLoad): Promise<number> {
     const startedMs = performance.now()
-    let count = 0
+    let left = calls
     async function chain(): Promise<void> {
-      for (; performance.now() - startedMs < seconds * 1000; count++)
-        await client.call('bench.spin')
+      while (left-- > 0) await client.call('bench.spin', us)
     }
-    await Promise.all(Array.from({ length: inFlight }, chain))
-    return { count, seconds: (performance.now() - startedMs) / 1000 }
+    await Promise.all(Array.from({ length: IN_FLIGHT }, chain))
+    return (calls * 1000) / (performance.now() - startedMs)
   },
 }
 

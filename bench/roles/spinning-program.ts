@@ -1,7 +1,6 @@
-/** A program with one function that takes 1 ms of processor time. It runs alone, or under `mpreg run`. */
+/** A program with one function that takes as much processor time as it is asked to. It runs alone, or under `mpreg run`. */
 import { createNode } from '../../src/node/index.ts'
 
-const SPIN_US = 1_000
 /** Between two looks at the clock, which each cost a system call: about 2 µs. */
 const STEPS = 2_000
 
@@ -11,9 +10,9 @@ function usedUs(): number {
 }
 
 const node = await createNode({ port: Number(process.argv[2]), logLevel: 'WARNING' })
-node.register('bench.spin', () => {
+node.register('bench.spin', (us: number) => {
   let sum = 0
-  for (const endUs = usedUs() + SPIN_US; usedUs() < endUs; )
+  for (const endUs = usedUs() + us; usedUs() < endUs; )
     for (let step = 0; step < STEPS; step++) sum ^= step
   return sum
 })

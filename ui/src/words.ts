@@ -45,7 +45,11 @@ export function megabytes(bytes: Known): string {
   return bytes > 0 && bytes < 2 ** 19 ? '< 1' : SEPARATED.format(bytes / 2 ** 20)
 }
 
-export function counted(count: number, one: string, many = `${one}s`): string {
+export function counted(
+  count: number,
+  one: string,
+  many = one.endsWith('ss') ? `${one}es` : `${one}s`,
+): string {
   return `${SEPARATED.format(count)} ${count === 1 ? one : many}`
 }
 

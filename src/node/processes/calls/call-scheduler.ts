@@ -21,10 +21,15 @@ export interface CallSchedulerDeps {
   isInService(): boolean
 }
 
-/** How long this process runs calls before it reads its sockets again. Their answers leave together. */
-const SLICE_MS = 5
+/**
+ * How long this process runs calls before it reads its sockets again. Their answers leave together, since to wake a client costs as much as many
+ * calls do. A slice takes a third of the work that waits, so that new calls arrive before the rest is done.
+ */
+const SLICE_MIN_MS = 2
+const SLICE_MAX_MS = 12
+const SLICE_SHARE = 1 / 3
 /** Work that another process may have in hand. It must last while this one runs a slice, and does not look. */
-const BACKLOG_MS = 20
+const BACKLOG_MS = 48
 /** To copy and parse a larger request again would cost more than most functions. */
 const CHARACTERS_MAX = 256 * 1024
 
@@ -103,7 +108,8 @@ export class CallScheduler {
     this.#isScheduled = this.#wasBusy
     if (!this.#wasBusy) return
     setImmediate(this.#turn)
-    const endMs = performance.now() + SLICE_MS
+    const shareMs = (this.#own.costMs + this.#taken.costMs) * SLICE_SHARE
+    const endMs = performance.now() + Math.max(SLICE_MIN_MS, Math.min(SLICE_MAX_MS, shareMs))
     for (let call = this.#next(); call !== undefined; call = this.#next())
       if (this.#run(call) >= endMs) return
   }
