@@ -1,4 +1,7 @@
-/** What the supervisor of a machine and its processes send each other, over the channel of `node:cluster`. */
+/**
+ * What the supervisor of a machine and its processes send each other, over the channel of `node:cluster`. A reload may bring a newer release
+ * under an older supervisor, and beside older processes: add messages and members, and change none.
+ */
 
 /** In the environment of each process: its number, from 1. Programs may read it. */
 export const PROCESS_VARIABLE = 'MPREG_PROCESS'

@@ -5,6 +5,7 @@
 import cluster from 'node:cluster'
 import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { LogScope } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { leaveService } from '../lifecycle/graceful-stop.ts'
 import { type Listeners, mainProtocol } from '../sessions/listeners.ts'
@@ -13,7 +14,7 @@ import type { CallCounts } from './calls/machine-call.ts'
 import { MachineCalls } from './calls/machine-calls.ts'
 import { refuseLeftStorage } from './left-storage.ts'
 import { type MachineView, machineViews } from './machine-view.ts'
-import type { Assignment, MachineReport } from './messages.ts'
+import type { Assignment, MachineReport, WantedPorts } from './messages.ts'
 import { type ProcessSettings, processSettings } from './process-settings.ts'
 import { SharedServers } from './shared-servers.ts'
 import { SupervisorChannel } from './supervisor-channel.ts'
@@ -64,8 +65,7 @@ export class SupervisedProcess implements MachineView {
   #running: RunningFabric | undefined
   #calls: MachineCalls | undefined
   #leaving: Promise<void> | undefined
-  /** The settings left the port open. */
-  #isPortFree = false
+  #wanted: WantedPorts | undefined
   #isEnding = false
   /** Whether the program has had its signal, and listens to it. A second one would end it at once. */
   #signal: 'none' | 'handled' | 'unhandled' = 'none'
@@ -121,7 +121,7 @@ export class SupervisedProcess implements MachineView {
       const assignment = await this.#channel.assignment({ mpreg: 'created', wanted, drainSeconds })
       const running = this.#channel.running(assignment.id).map(({ number }) => number)
       this.#assignment = assignment
-      this.#isPortFree = port === null
+      this.#wanted = wanted
       this.#own = processSettings(given, assignment, running)
       refuseLeftStorage(given, assignment.ports.own.length)
     } catch (error) {
@@ -160,7 +160,7 @@ export class SupervisedProcess implements MachineView {
       host.env.log.scope('server').warn(`no link to the processes at ${missing().join(', ')}`)
     await fabric.sync.barrier()
     await listeners.share(this.#own.sharedUrls, (connection) => running.accept(connection))
-    if (this.#isPortFree) await this.settings.onPortAssigned?.(this.#assignment.ports.shared)
+    await this.#reportPorts(host.env.log.scope('server'))
     const { monitoringUrl, url } = this.#node as StoppableNode
     this.#channel.send({ mpreg: 'ready', url, sharedUrl: this.sharedUrl, monitoringUrl })
   }
@@ -187,6 +187,19 @@ export class SupervisedProcess implements MachineView {
   stopped(): void {
     this.#stopped.resolve()
     process.channel?.unref()
+  }
+
+  /** As a node that runs alone reports the ports that it has chosen. */
+  async #reportPorts(log: LogScope): Promise<void> {
+    const { monitoringEnabled, monitoringPort, onMonitoringPortAssigned, onPortAssigned } =
+      this.settings
+    try {
+      if (this.#wanted?.port === null) await onPortAssigned?.(this.#assignment.ports.shared)
+      if (monitoringEnabled && this.#wanted?.monitoringPort === null)
+        await onMonitoringPortAssigned?.(monitoringPort as number)
+    } catch (error) {
+      log.error('on_port_assigned or on_monitoring_port_assigned failed', error)
+    }
   }
 
   #others(): MachineReport['processes'] {
