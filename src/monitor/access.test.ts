@@ -1,11 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import {
-  type AccessOptions,
-  type AccessRequest,
-  createAccess,
-  isLoopback,
-  opennessWarning,
-} from './access.ts'
+import { isLoopbackHost } from '../base/index.ts'
+import { type AccessOptions, type AccessRequest, createAccess, opennessWarning } from './access.ts'
 
 const local = { host: '127.0.0.1', token: 'secret', tokenRequired: true, allowedOrigins: [] }
 const asked: AccessRequest = {
@@ -160,14 +155,14 @@ describe('access to the monitoring service', () => {
 
 describe('loopback', () => {
   it('differs from everything else', () => {
-    expect(['localhost', '127.0.0.1', '127.9.9.9', '::1', '[::1]'].map(isLoopback)).toEqual([
+    expect(['localhost', '127.0.0.1', '127.9.9.9', '::1', '[::1]'].map(isLoopbackHost)).toEqual([
       true,
       true,
       true,
       true,
       true,
     ])
-    expect(['0.0.0.0', '::', '10.0.0.1', '127.evil.example', ''].map(isLoopback)).toEqual([
+    expect(['0.0.0.0', '::', '10.0.0.1', '127.evil.example', ''].map(isLoopbackHost)).toEqual([
       false,
       false,
       false,

@@ -11,8 +11,9 @@
  * answered only with the token or when the operator allows its origin. A page can also ask by a name of its own that resolves to 127.0.0.1 (DNS
  * rebinding); the browser then sends that name as `Host`, so only names that can not be somebody else's are answered without the token.
  */
+
 import { isIP } from 'node:net'
-import { normalOrigin, originMatches } from '../base/index.ts'
+import { isLoopbackHost, normalOrigin, originMatches } from '../base/index.ts'
 import type { ManagementRole } from '../wire/index.ts'
 import { RequestRefusal } from './errors.ts'
 import { type FoundHolder, hasRole } from './holders.ts'
@@ -67,7 +68,7 @@ export function createAccess({
   token,
   tokenRequired,
 }: AccessOptions) {
-  const loopback = isLoopback(host)
+  const loopback = isLoopbackHost(host)
   const isOpen = loopback && localAccess
   const operators = secretOf(token)
   const readers = secretOf(readToken)
@@ -163,7 +164,7 @@ export function opennessWarning(
   { hasHolders = false, host, readToken = null, token, tokenRequired }: AccessOptions,
   port: number,
 ): string | undefined {
-  if (isLoopback(host)) return undefined
+  if (isLoopbackHost(host)) return undefined
   if (!tokenRequired)
     return `monitoring is open to whoever can reach ${host}:${port}: tokens are switched off`
   return token === null && readToken === null && !hasHolders
@@ -196,22 +197,13 @@ export function refuseForeignPage(
   }
 }
 
-export function isLoopback(host: string): boolean {
-  return (
-    host === 'localhost' ||
-    host === '::1' ||
-    host === '[::1]' ||
-    (isIP(host) === 4 && host.startsWith('127.'))
-  )
-}
-
 /** Whether a page is trusted as programs of this machine are. No page: a program. */
 export function isAllowedOrigin(origin: string | undefined, allowed: readonly string[]): boolean {
   if (origin === undefined || allowed.includes('*')) return true
   if (!URL.canParse(origin)) return false
   const { hostname, origin: normal } = new URL(origin)
   return (
-    isLoopback(hostname) ||
+    isLoopbackHost(hostname) ||
     hostname.endsWith('.localhost') ||
     allowed.some((one) => originMatches(normalOrigin(one) ?? '', normal))
   )

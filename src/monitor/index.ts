@@ -6,7 +6,7 @@
  * for each group of paths); prometheus/ is the catalogue of metrics and its text formats.
  */
 
-export { isLoopback, LOCAL_ACTOR } from './access.ts'
+export { LOCAL_ACTOR } from './access.ts'
 export { createAlertBackends } from './channels/index.ts'
 export { RequestRefusal } from './errors.ts'
 export type { FindHolder, FoundHolder, ShownCredentials } from './holders.ts'

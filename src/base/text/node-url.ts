@@ -44,8 +44,10 @@ export function isEncryptedUrl(url: string): boolean {
 
 /** Whether only programs of this machine can reach an address. */
 export function isLoopbackHost(host: string): boolean {
-  return /^(?:localhost|::1|\[::1\]|127(?:\.\d{1,3}){3})$/.test(host)
+  return LOOPBACK_HOST.test(host)
 }
+
+const LOOPBACK_HOST = /^(?:localhost|::1|\[::1\]|127(?:\.(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)){3})$/
 
 /** `localhost` is the loopback address, whichever family; a dot at the end of a name changes nothing. */
 function comparableHost(host: string): string {

@@ -6,9 +6,9 @@
  * browser turns its token into a session (sessions.ts): a cookie, which other pages can make it send, and a second secret, which they can not.
  */
 
-import { KeyedRateLimiter } from '../../base/index.ts'
+import { isLoopbackHost, KeyedRateLimiter } from '../../base/index.ts'
 import type { ManagementRole } from '../../wire/index.ts'
-import { isAllowedOrigin, isLoopback, LOCAL_ACTOR, refuseForeignPage } from '../access.ts'
+import { isAllowedOrigin, LOCAL_ACTOR, refuseForeignPage } from '../access.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { FindHolder, FoundHolder, TokenHolder } from '../holders.ts'
 import { bearerOf, type Secret, secretOf } from '../secret.ts'
@@ -70,7 +70,7 @@ export class Actors {
     this.#allowedOrigins = allowedOrigins
     this.#host = host
     this.#tokenRequired = options.tokenRequired
-    this.#loopback = isLoopback(host)
+    this.#loopback = isLoopbackHost(host)
     this.#isOpen = this.#loopback && options.localAccess !== false
     this.#findHolder = findHolder
     this.canSignIn = token !== null || readToken !== null || findHolder !== undefined

@@ -1,6 +1,6 @@
 /** The path of something that changes a node, and what may be done there over plain HTTP. */
+import { isLoopbackHost } from '../../base/index.ts'
 import type { ActionPermission } from '../../wire/index.ts'
-import { isLoopback } from '../access.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { ManagementRoute } from './route.ts'
 import type { ManagementCommand } from './views.ts'
@@ -16,7 +16,7 @@ export function commandRoute(
     ...command,
     reply({ actor, body, credentials: { address }, idempotencyKey, params, query }) {
       // What changes nodes must not be ordered with a token that whoever listens has read.
-      const isSafe = allowInsecure || isLoopback(address.replace(/^::ffff:/, ''))
+      const isSafe = allowInsecure || isLoopbackHost(address.replace(/^::ffff:/, ''))
       if (!isSafe && command.permission !== ACKNOWLEDGE) {
         throw new RequestRefusal(
           403,

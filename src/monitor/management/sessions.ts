@@ -2,9 +2,10 @@
  * Sessions of browsers: the token is shown once, and a cookie that no script can read stands for it. They end with the process, with
  * their token, or after half a day.
  */
+
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/index.ts'
-import { isLoopback } from '../access.ts'
+import { isLoopbackHost } from '../../base/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { Actor, Credentials } from './actor.ts'
 
@@ -139,5 +140,5 @@ export function createSessions(deps: SessionDeps) {
 
 function isLocalHost(host: string | undefined): boolean {
   const name = URL.parse(`http://${host}`)?.hostname ?? ''
-  return isLoopback(name) || name.endsWith('.localhost')
+  return isLoopbackHost(name) || name.endsWith('.localhost')
 }

@@ -4,8 +4,8 @@
  * Lines can name people and hold what programs threw. So each node shows them to those alone who may read them at its own monitoring service:
  * whoever has a token of the cluster, and without one whomever that service answers without one.
  */
+import { isLoopbackHost } from '../../../base/index.ts'
 import {
-  isLoopback,
   type LogAsker,
   type ManagementViews,
   type NodeLogQuestion,
@@ -94,7 +94,7 @@ export function createNodeLogs({ asking, log, nodeId, settings, table }: NodeLog
 function isOpenTo(asker: LogAsker, settings: ServiceSettings): boolean {
   if (asker === 'holder') return true
   const { host, monitoringHost, monitoringLocalAccess, monitoringRequireToken } = settings
-  if (!isLoopback(monitoringHost ?? host)) return !monitoringRequireToken
+  if (!isLoopbackHost(monitoringHost ?? host)) return !monitoringRequireToken
   return asker === 'machine' && (monitoringLocalAccess || !monitoringRequireToken)
 }
 
