@@ -1,5 +1,6 @@
+import type { Redis } from 'ioredis'
 import { type Context, ServiceBroker } from 'moleculer'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   expectSameOutput,
   NODE_PORT,
@@ -17,7 +18,11 @@ const broker = new ServiceBroker({ transporter: { type: 'Redis', options }, logg
 const node = await startNode(project)
 
 afterAll(async () => {
+  // Moleculer closes this connection without waiting for the answers to its last packets, and ioredis rejects those unhandled.
+  const { clientPub } = (broker.transit as unknown as { tx: { clientPub: Redis } }).tx
+  vi.spyOn(clientPub, 'disconnect').mockReturnValueOnce()
   await broker.stop()
+  await clientPub.quit()
   await project.close()
   await node.stop()
 })
