@@ -12,7 +12,8 @@ const LISTED = [
   'src/cli/commands.ts',
   'src/index.ts',
   'src/wire/index.ts',
-  // It checks every setting that lists nodes.
+  // They check every setting that lists nodes.
+  'src/settings/tls-rules.ts',
   'src/node/processes/process-settings.ts',
 ]
 /** They use a system as any program does. */

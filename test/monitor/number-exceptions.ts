@@ -316,6 +316,18 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
     file: 'test/processes/machine.long.test.ts',
     text: 'mpreg_machine_restarts_total',
   },
+  jobs: { file: 'test/monitor/job-numbers.test.ts', text: 'mpreg_queue_jobs_blocked: 1' },
+  'messages with keys': { file: 'test/monitor/job-numbers.test.ts', text: 'messages_held: 1' },
+  presence: { file: 'test/monitor/job-numbers.test.ts', text: 'mpreg_presence_members: 1' },
+  'a member too many': { file: 'test/client/presence.test.ts', text: 'refused: 2' },
+  'a list of members too long': {
+    file: 'src/pubsub/presence/watched-topic.test.ts',
+    text: 'omitted: 1',
+  },
+  'a lost change of presence': {
+    file: 'src/pubsub/presence/topic-watches.test.ts',
+    text: 'gaps).toBe(1)',
+  },
   'a transaction': { file: 'test/ledger/node.test.ts', text: 'mpreg_ledger_height' },
   'a refused transaction': {
     file: 'test/ledger/node.test.ts',
