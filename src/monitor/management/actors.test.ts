@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import type { FoundHolder } from '../holders.ts'
 import type { Credentials } from './actor.ts'
-import { Actors } from './actors.ts'
+import { type ActorOptions, Actors } from './actors.ts'
+import type { SharedSession } from './sessions.ts'
 
-const actors = () =>
+const actors = (options: Partial<ActorOptions> = {}) =>
   new Actors({
     host: '0.0.0.0',
     port: () => 1,
@@ -16,6 +17,7 @@ const actors = () =>
     allowedOrigins: [],
     operatorPermissions: ['operate', 'administer'],
     findHolder: async () => undefined,
+    ...options,
   })
 
 const shown = (token: string, holder?: FoundHolder) =>
@@ -36,5 +38,46 @@ describe('whoever shows', () => {
     for (let i = 0; i < 10; i++)
       expect(() => all.identify(shown('guess'))).toThrow('not the token of this node')
     expect(() => all.identify(shown('secret'))).toThrow('too many wrong tokens')
+  })
+})
+
+describe('after too many wrong tokens from the address of a proxy', () => {
+  const LONG = '0123456789abcdef'.repeat(2)
+  const visitor = { address: '10.0.0.1' } as Credentials
+
+  function blocked(options: Partial<ActorOptions>): Actors {
+    const all = actors(options)
+    for (let i = 0; i < 10; i++) expect(() => all.identify(shown('guess'))).toThrow('not the token')
+    return all
+  }
+
+  it('a long token still signs in', async () => {
+    const all = blocked({ token: LONG })
+
+    expect((await all.signIn(LONG, visitor)).actor.name).toBe('monitoring_token')
+    expect(() => all.identify(shown(`${LONG}0`))).toThrow('too many wrong tokens')
+  })
+
+  it('a short one does not become long by spaces, or by a token beside it', async () => {
+    const ada = { name: 'ada', role: 'admin', isValid: () => true } as const
+    const all = blocked({ findHolder: async () => ada })
+
+    await expect(all.signIn('short'.padEnd(40), visitor)).rejects.toThrow('too many wrong tokens')
+    expect(() => all.identify({ ...shown(LONG, ada), apiKey: 'short' })).toThrow('too many wrong')
+  })
+
+  it('a session that another process has opened goes on', async () => {
+    const records = new Map<string, SharedSession>()
+    const sharedSessions = {
+      put: records.set.bind(records),
+      get: records.get.bind(records),
+      remove: records.delete.bind(records),
+    }
+    const { cookie } = await actors({ sharedSessions }).signIn('secret', visitor)
+    const other = blocked({ sharedSessions })
+
+    await other.followSession({ ...visitor, cookie })
+
+    expect(other.identify({ ...visitor, cookie }).name).toBe('monitoring_token')
   })
 })

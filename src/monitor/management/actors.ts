@@ -10,7 +10,7 @@ import { isLoopbackHost, KeyedRateLimiter } from '../../base/index.ts'
 import type { ManagementRole } from '../../wire/index.ts'
 import { isAllowedOrigin, LOCAL_ACTOR, refuseForeignPage } from '../access.ts'
 import { RequestRefusal } from '../errors.ts'
-import type { FindHolder, FoundHolder, TokenHolder } from '../holders.ts'
+import { type FindHolder, type FoundHolder, hasRole, type TokenHolder } from '../holders.ts'
 import { bearerOf, type Secret, secretOf } from '../secret.ts'
 import type { Actor, Credentials } from './actor.ts'
 import { TooManyRequests } from './rates.ts'
@@ -42,6 +42,8 @@ const OPERATOR_PERMISSIONS = ['read', 'read_changes', 'acknowledge'] as const
 /** Wrong tokens that one address can show in a minute. */
 const FAILURES_PER_MINUTE = 10
 const ADDRESSES_MAX = 10_000
+/** A token this long can not be found by trying, so that limit does not hold for it. Signed tokens are longer. */
+const UNGUESSABLE_CHARACTERS = 32
 
 export class Actors {
   /** Whether there is a token to sign in with. */
@@ -150,8 +152,7 @@ export class Actors {
     return this.#sessions.follow(credentials, async (token) => {
       const found = await this.#findHolder?.({ authorization: `Bearer ${token}` })
       const holder = this.#matching(token, found)
-      if (holder === undefined || !('role' in holder)) return undefined
-      return this.#holderOf(token, { ...credentials, holder })
+      return hasRole(holder, 'reader') ? this.#actorOf(holder, credentials.address) : undefined
     })
   }
 
@@ -181,26 +182,24 @@ export class Actors {
     return this.#readers.matches(shown) ? READERS : holder
   }
 
-  /** A wrong token counts before a right one is compared, so that nobody can try many. */
+  /**
+   * After too many wrong tokens, an address gets the same answer for a right one, so that nobody can try many. Behind a proxy all visitors have
+   * one address: a long token is therefore admitted even then, or any visitor could lock the operators out.
+   */
   #holderOf(
     shown: string | undefined,
-    { address, holder: named }: Pick<Credentials, 'address' | 'holder'>,
+    { address, apiKey, holder: named }: Pick<Credentials, 'address' | 'apiKey' | 'holder'>,
   ): Actor {
-    const waitMs = this.#failures.waitMs(address)
-    if (waitMs > 0) throw new TooManyRequests(`${address} has shown too many wrong tokens`, waitMs)
     const holder = this.#matching(shown, named)
-    if (holder !== undefined && 'role' in holder) {
-      const { name, role } = holder
-      return {
-        name,
-        // As in release 0.2.0, whose programs may ask for this word. The permissions say that it may do more.
-        role: holder === OPERATORS ? 'operator' : role,
-        permissions: this.#permissions[role],
-        csrfToken: null,
-        key: `${name} ${address}`,
-        isValid: holder.isValid,
-      }
+    const isExempt = holder !== undefined && isUnguessable(shown, apiKey)
+    const waitMs = isExempt ? 0 : this.#failures.waitMs(address)
+    if (waitMs > 0) {
+      throw new TooManyRequests(
+        `${address} has shown too many wrong tokens, so only those of at least ${UNGUESSABLE_CHARACTERS} characters are admitted`,
+        waitMs,
+      )
     }
+    if (holder !== undefined && 'role' in holder) return this.#actorOf(holder, address)
     // Nobody guesses a token that was valid once: it must not keep out others who come through the same proxy.
     if (holder !== undefined) throw new RequestRefusal(401, holder.refusal)
     this.#failures.tryTake(address)
@@ -208,6 +207,19 @@ export class Actors {
       401,
       `this is not the token of this node: it is the setting monitoring_token, or monitoring_read_token to read only`,
     )
+  }
+
+  #actorOf(holder: TokenHolder, address: string): Actor {
+    const { isValid, name, role } = holder
+    return {
+      name,
+      // As in release 0.2.0, whose programs may ask for this word. The permissions say that it may do more.
+      role: holder === OPERATORS ? 'operator' : role,
+      permissions: this.#permissions[role],
+      csrfToken: null,
+      key: `${name} ${address}`,
+      isValid,
+    }
   }
 
   /** Browsers name the page's origin with every change, and with whatever pages of other origins ask. */
@@ -243,4 +255,10 @@ export class Actors {
     const which = isChange ? 'monitoring_token' : 'monitoring_token or monitoring_read_token'
     return new RequestRefusal(401, `this needs the node's ${which} (${why})`)
   }
+}
+
+/** Spaces are no part of a token. Beside an API key its length says nothing: the holder may be that of the key. */
+function isUnguessable(token: string | undefined, apiKey: string | undefined): boolean {
+  if (token === undefined || apiKey !== undefined) return false
+  return token.length >= UNGUESSABLE_CHARACTERS && !/\s/.test(token)
 }
