@@ -21,6 +21,26 @@ describe('stopOnSignals', () => {
     expect(await program.ended).toEqual([0, null])
   })
 
+  it('lets a program that has named no parts finish its work', async () => {
+    const program = await startProgram('work', 'unlisted.ts')
+
+    program.signal()
+    await expect.poll(program.log).toContain('list its parts in the options')
+    program.goOn()
+
+    expect(await program.ended).toEqual([0, null])
+    expect(program.steps()).toEqual(['work ended'])
+  })
+
+  it('does not wait for such a program if a server keeps it alive', async () => {
+    const program = await startProgram('server', 'unlisted.ts')
+
+    program.signal()
+
+    expect(await program.ended).toEqual([0, null])
+    expect(program.log()).not.toContain('list its parts')
+  })
+
   it.each([
     ['plain', [null, 'SIGTERM']],
     ['handled', [143, null]],

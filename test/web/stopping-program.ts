@@ -1,14 +1,11 @@
-/** Runs programs/stopping.ts. */
+/** Runs the programs in programs/. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import path from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 
-export async function startProgram(variant: string) {
-  const child = spawn(process.execPath, [
-    path.join(import.meta.dirname, 'programs', 'stopping.ts'),
-    variant,
-  ])
+export async function startProgram(variant: string, file = 'stopping.ts') {
+  const child = spawn(process.execPath, [path.join(import.meta.dirname, 'programs', file), variant])
   onTestFinished(() => void child.kill('SIGKILL'))
   const output = { out: '', log: '' }
   child.stdout.on('data', (text) => (output.out += text))

@@ -69,6 +69,8 @@ export class ProgramStop {
   readonly #lists: Record<List, StopStep[]> = { servers: [], workers: [], clients: [], cleanup: [] }
   #timeoutMs: number
   #isListening = false
+  /** The program has passed options, so its work is in the lists. */
+  #hasOptions = false
   /** The program, or another node in it, handles these signals too, and may need longer. */
   #hasOtherListeners = false
   /** By `performance.now()`; set by the signal. */
@@ -95,6 +97,7 @@ export class ProgramStop {
   add(options: StopOptions): void {
     const problem = optionProblem('stopOnSignals', options, OPTIONS)
     if (problem !== undefined) throw new InvalidOptionError(problem)
+    this.#hasOptions ||= Object.keys(options).length > 0
     for (const list of LISTS) this.#lists[list].push(...(options[list] ?? []))
     this.#timeoutMs = options.timeoutMs ?? this.#timeoutMs
     if (this.#isListening) return
@@ -141,8 +144,24 @@ export class ProgramStop {
     this.#waitingFor = 'servers and cleanup'
     await Promise.all([servers, this.#runList('cleanup')])
     clearTimeout(limit)
-    const leftMs = this.#hasOtherListeners ? this.#deadlineMs - performance.now() : 0
-    later(Math.max(LINGER_MS, leftMs), () => this.#exit())?.unref()
+    later(LINGER_MS, () => this.#exitUnlessWorking())?.unref()
+  }
+
+  /** Runs only if something keeps the process alive. Work of which this class knows nothing has until the deadline. */
+  #exitUnlessWorking(): void {
+    const leftMs = this.#deadlineMs - performance.now()
+    const hasNamedParts = this.#hasOptions || this.#web.attached.length > 0
+    // A process with a listening server never ends by itself, and would take requests without its node.
+    const hasServer = process.getActiveResourcesInfo().includes('TCPServerWrap')
+    if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
+      this.#exit()
+      return
+    }
+    later(leftMs, () => this.#exit())?.unref()
+    if (this.#hasOtherListeners) return
+    this.#log.warn(
+      `stopOnSignals: the node has stopped, and the program has ${secondsText(leftMs)} to end. Still open: ${openResources()}. To end sooner, list its parts in the options`,
+    )
   }
 
   /** Undefined: there are none. */
@@ -200,12 +219,14 @@ export class ProgramStop {
     process.exit(1)
   }
 
-  /** Runs only if something keeps the process alive. */
   #exit(): void {
-    const open = [...new Set(process.getActiveResourcesInfo())].join(', ')
-    this.#log.info(`stopOnSignals ends the process. Still open: ${open}`)
+    this.#log.info(`stopOnSignals ends the process. Still open: ${openResources()}`)
     process.exit()
   }
+}
+
+function openResources(): string {
+  return [...new Set(process.getActiveResourcesInfo())].join(', ')
 }
 
 function isHandled(): boolean {

@@ -1,0 +1,15 @@
+/** A program that names none of its parts to `stopOnSignals`. Its argument chooses what it has besides the node. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { createNode } from '../../../src/node/index.ts'
+
+const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'WARNING' })
+await node.start()
+node.stopOnSignals()
+if (process.argv[2] === 'server') await once(createServer().listen(0, '127.0.0.1'), 'listening')
+console.log('ready')
+
+// The test writes a line when the work may end.
+await once(process.stdin, 'data')
+process.stdin.destroy()
+console.log('work ended')
