@@ -11,6 +11,7 @@
 import './node-version.ts'
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify'
 import {
+  attachOptionsOf,
   type HostedNodeOptions,
   hostedNode,
   type Node,
@@ -39,9 +40,9 @@ declare module 'fastify' {
 }
 
 async function plugin(app: FastifyInstance, options: FastifyMpregOptions): Promise<void> {
-  const { node: _node, settings: _settings, ...attachOptions } = options
   const node = await hostedNode(options)
-  serveInFastify(app, node.attach(app.server, { ...attachOptions, closeServer: () => app.close() }))
+  const attachOptions = { ...attachOptionsOf(options), closeServer: () => app.close() }
+  serveInFastify(app, node.attach(app.server, attachOptions))
   app.decorate<unknown>('mpreg', node)
   // Fastify closes its server first, and the plugins that were registered before this one last.
   app.addHook('onClose', () => node.stop())

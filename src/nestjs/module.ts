@@ -14,6 +14,7 @@ import {
 } from '@nestjs/common'
 import { DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
 import {
+  attachOptionsOf,
   type HostedNodeOptions,
   hostedNode,
   type Node,
@@ -100,11 +101,13 @@ class MpregCoreModule implements OnModuleInit {
   }
 
   async onModuleInit(): Promise<void> {
-    const { node: _node, settings: _settings, ...attachOptions } = this.#options
     // An application context has no web server.
     const { httpAdapter } = this.#http
     if (httpAdapter) {
-      const attachment = this.#node.attach(httpAdapter.getHttpServer(), attachOptions)
+      const attachment = this.#node.attach(
+        httpAdapter.getHttpServer(),
+        attachOptionsOf(this.#options),
+      )
       if (httpAdapter.getType() === 'fastify') serveInFastify(httpAdapter.getInstance(), attachment)
     }
     await startUnlessRunning(this.#node)

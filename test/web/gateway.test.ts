@@ -1,13 +1,20 @@
 /** Chosen functions over HTTP: arguments, statuses, rights, and the OpenAPI document. */
+import { createServer } from 'node:http'
 import { Compile } from 'typebox/compile'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import type { GatewayOptions, Node, SettingsInput } from '../../src/node/index.ts'
+import { defineContract } from '../../src/client/index.ts'
+import {
+  createNode,
+  type GatewayOptions,
+  type Node,
+  type SettingsInput,
+} from '../../src/node/index.ts'
 import type { Call } from '../../src/rpc/index.ts'
 import { RpcError } from '../../src/wire/index.ts'
-import { listen, pagesServer, post, startNode } from './web-world.ts'
+import { listen, pagesServer, post, QUIET, startNode } from './web-world.ts'
 
-const FUNCTIONS = ['prices.quote', 'fail', 'refuse', 'wait', 'who', 'echo', 'absent']
+const FUNCTIONS = ['prices.quote', 'fail', 'refuse', 'wait', 'who', 'echo', 'absent', 'miss']
 
 function registerShop(node: Node): void {
   node.register('prices.quote', (item: string, count = 1) => ({ item, cents: 25 * count }), {
@@ -22,6 +29,7 @@ function registerShop(node: Node): void {
     throw new RpcError({ code, message: 'sold out', details: { left: 0 } })
   })
   node.register('who', ({ caller }: Call) => caller.identity, { withCall: true })
+  node.register('miss', () => node.call('absent'))
   node.register('hidden', () => 'not listed')
 }
 
@@ -65,6 +73,7 @@ describe.each(['this node', 'another node'])('the gateway to functions on %s', (
     expect(await ask('refuse', [409])).toEqual([409, { error: { code: 'rpc_409', ...soldOut } }])
     expect(await ask('refuse', [7001])).toEqual([422, { error: { code: 'rpc_7001', ...soldOut } }])
     expect(await ask('absent', [])).toEqual(failure(503, 'command_not_found'))
+    expect(await ask('miss', [])).toEqual(failure(500, 'execution_failed', "'miss' failed"))
   })
 
   it('describes them with schemas that admit what the functions admit', async () => {
@@ -189,6 +198,41 @@ describe('the gateway', () => {
     expect([body.Check(withChild('elm')), body.Check(withChild('e'))]).toEqual([true, false])
     expect(await ask('count', withChild('elm'))).toEqual([200, 1])
     expect(await ask('count', withChild('e'))).toMatchObject(failure(422, 'schema_mismatch'))
+  })
+
+  it('checks and describes the arguments of a contract', async () => {
+    const contract = defineContract({
+      functions: { quote: { params: [z.string().min(2), z.int().default(1)] } },
+    })
+    const node = await createNode(QUIET, { contract })
+    onTestFinished(() => node.stop())
+    node.register('quote', (item, count) => item.length * count)
+    await node.start()
+    const server = pagesServer()
+    node.attach(server, { gateway: { functions: ['quote'] } })
+    const api = `http://${await listen(server)}/api`
+
+    const { paths } = await documentAt(api)
+    const body = Compile(
+      paths['/api/quote']?.post.requestBody.content['application/json'].schema ?? {},
+    )
+    const bodies = [{ item: 'fig' }, { item: 'f' }, { item: 'fig', count: 1.5 }]
+    const answers = await Promise.all(bodies.map((one) => post(`${api}/quote`, one)))
+
+    expect(bodies.map((one) => body.Check(one))).toEqual([true, false, false])
+    expect(answers.map(({ status }) => status)).toEqual([200, 422, 422])
+  })
+
+  it('calls no function if the program has read the body first', async () => {
+    const node = await startNode()
+    node.register('count', (...args: unknown[]) => args.length)
+    const attachment = node.attach(pagesServer(), { gateway: { functions: ['count'] } })
+    const parsing = createServer(async (request, response) => {
+      await request.toArray()
+      attachment.handle(request, response)
+    })
+
+    expect((await post(`http://${await listen(parsing)}/api/count`, [1])).status).toBe(500)
   })
 
   it('answers 502 when the node of a running function is lost', async () => {

@@ -10,7 +10,7 @@ import type { MonitoringServer } from '../monitoring/monitoring.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 import type { Gateway } from './gateway.ts'
-import { GatewayError, sendError } from './gateway-answers.ts'
+import { GatewayError, internalFailure, sendError } from './gateway-answers.ts'
 import { GatewayPaths } from './gateway-paths.ts'
 import { type Interceptor, intercept, pathOf } from './intercept.ts'
 import { LiveClients } from './live-clients.ts'
@@ -142,7 +142,7 @@ export class AttachedServer implements Attachment, Interceptor {
       ready?.handle(request, response)
     } catch (error) {
       this.#log.error(`${pathOf(request)} could not be served`, error)
-      sendError(response, new GatewayError(500, 'internal', 'the log of the node has the cause'))
+      sendError(response, internalFailure())
     }
   }
 

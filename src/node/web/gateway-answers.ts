@@ -46,7 +46,10 @@ export function failureOfCall(fun: string, error: RpcError): GatewayError {
   const { details, message } = error.toObject()
   switch (rpcCode) {
     case RPC_CODES.commandNotFound:
-      return new GatewayError(503, code, `no node offers '${fun}' now`)
+      // If the function has missed another one, it has run, and 503 would invite a retry.
+      return details === `Command not found: ${fun}`
+        ? new GatewayError(503, code, `no node offers '${fun}' now`)
+        : functionFailed(fun)
     case RPC_CODES.timedOut:
       return new GatewayError(504, code, `'${fun}' did not end in time`)
     case RPC_CODES.executionFailed:
@@ -61,11 +64,20 @@ export function failureOfCall(fun: string, error: RpcError): GatewayError {
 
 /** The protocol has one code for all of these. Only the text tells them apart. */
 function failureOfExecution(fun: string, error: RpcError): GatewayError {
-  const { code, message } = error
+  const { message } = error
   const complaint = `RPC execution failed: TypeError: ${fun}()`
   if (message.startsWith(complaint))
     return new GatewayError(400, 'invalid_arguments', `${fun}()${message.slice(complaint.length)}`)
   if (isTransientError(error, false))
     return new GatewayError(502, 'bad_gateway', `the node of '${fun}' did not answer`)
+  return functionFailed(fun, error.code)
+}
+
+function functionFailed(fun: string, code = 'execution_failed'): GatewayError {
   return new GatewayError(500, code, `'${fun}' failed`)
+}
+
+/** For a fault of the node or the program, which its caller has logged. */
+export function internalFailure(): GatewayError {
+  return new GatewayError(500, 'internal', 'the log of the node has the cause')
 }

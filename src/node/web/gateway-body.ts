@@ -8,9 +8,11 @@ const JSON_TYPE = /^application\/json\s*(?:;|$)/i
 
 /**
  * The arguments of a call as JSON text: an array of positional ones, or an object of named ones.
- * @throws GatewayError 400, 413 or 415
+ * @throws GatewayError 400, 413 or 415; Error if the program has read the body, which would otherwise count as no arguments
  */
 export async function readArguments(request: IncomingMessage, bytesMax: number): Promise<string> {
+  if (request.readableDidRead)
+    throw new Error('the body was read already: call attachment.handle before any body parser')
   const body = await readBody(request, bytesMax)
   if (body.length === 0) return '[]'
   if (!JSON_TYPE.test(request.headers['content-type'] ?? ''))

@@ -12,7 +12,13 @@ import {
   type RpcRequest,
 } from '../../wire/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
-import { failureOfCall, GatewayError, sendError, sendJson } from './gateway-answers.ts'
+import {
+  failureOfCall,
+  GatewayError,
+  internalFailure,
+  sendError,
+  sendJson,
+} from './gateway-answers.ts'
 import { readArguments } from './gateway-body.ts'
 import { GatewayDocument } from './gateway-document.ts'
 import type { GatewayPaths } from './gateway-paths.ts'
@@ -38,7 +44,7 @@ export class Gateway {
   readonly #log: LogScope
   /** Counts refused calls, and logs their number. */
   readonly #overloads: OncePer
-  /** That run now. */
+  /** Calls that run now. */
   #calls = 0
 
   constructor(host: NodeHost, access: WebAccess, paths: GatewayPaths) {
@@ -172,7 +178,7 @@ export class Gateway {
     if (error instanceof FrameError)
       return new GatewayError(400, 'invalid_body', `the body ${error.what}`)
     this.#log.error(`the gateway failed at ${path}`, error)
-    return new GatewayError(500, 'internal', 'the log of the node has the cause')
+    return internalFailure()
   }
 }
 

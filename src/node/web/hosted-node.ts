@@ -25,6 +25,11 @@ export async function hostedNode({ node, settings }: HostedNodeOptions): Promise
   return (node as Node | undefined) ?? (await createNode(settings))
 }
 
+export function attachOptionsOf(options: HostedNodeOptions): AttachOptions {
+  const { node: _node, settings: _settings, ...attachOptions } = options
+  return attachOptions
+}
+
 export async function startUnlessRunning(node: Node): Promise<void> {
   if (node.endpoints.length === 0) await node.start()
 }
