@@ -278,6 +278,14 @@ describe('limits of presence', () => {
     expect(await names(fabric, client)).toEqual([])
   })
 
+  it('refuse a watch at a node that has stopped', async () => {
+    using fabric = await started({ nodes: 1 })
+    const node = fabric.node(0)
+    await fabric.settle(node.stop())
+
+    await expect(watch(fabric, node)).rejects.toThrow('the node has stopped')
+  })
+
   it('refuse a member of a full topic, a watch too many, and a list that no message holds', async () => {
     const settings = {
       pubsubSubscriptionsPerConnectionMax: 1,

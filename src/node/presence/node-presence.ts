@@ -39,8 +39,12 @@ export class NodePresence {
   readonly #stopObserving: Cancel[] = []
   /** Undefined before the start, and after the stop. */
   #fabric: FabricHost | undefined
+  #isStopped = false
+  /** Of connections. */
   #watchCount = 0
+  /** Joins and watches that were refused. */
   #refused = 0
+  /** This and the next number the ids of reports and of messages to nodes. */
   #reports = 0
   #sent = 0
 
@@ -77,6 +81,7 @@ export class NodePresence {
   }
 
   stop(): void {
+    this.#isStopped = true
     for (const stop of this.#stopObserving) stop()
     this.#fabric = undefined
     this.#watches.stop()
@@ -90,6 +95,8 @@ export class NodePresence {
 
   /** For the node's own program. @returns ends the watch. @throws SubscriptionError */
   watch(topic: string, watcher: Watcher): Cancel {
+    // The timer of a watch would keep the process alive.
+    if (this.#isStopped) throw new SubscriptionError('the node has stopped, and knows no members')
     this.#refuseIf(presenceTopicProblem(topic) ?? topicProblem(topic))
     return this.#watches.watch(topic, watcher)
   }
