@@ -8,13 +8,13 @@ import { root } from '../../scripts/bootstrap.mjs'
 
 /** What is left are no options of a call. */
 const ACCEPTED = [
-  // Definitions, hooks and implementations that a program writes out.
-  /actionsOn|\.systems?\b|\.use\w*\(\)|\.timers\.|register\(\)\.returns|fabric\.nodes/,
+  // Definitions and implementations that a program writes out.
+  /actionsOn|\.systems?\b|\.timers\.|register\(\)\.returns|fabric\.nodes/,
   // Records: of the ledger, of the wire, of measurements, and the parts of a cache key.
   /\.ledger\.|queues\.(?:create|faultsOf|schedule)\(\)\.(?:\w+_\w+|moves|shared|options\.\w+)$/,
   /clusterFitness|updateMetrics|\.conditions\.|\.cache\..*\.version$/,
-  // Signatures that spell out their options. For `messages` an earlier overload takes `undefined`, as the program below shows.
-  /messages\(\)\.queueMax|Election\(\)/,
+  // For `messages` an earlier overload takes `undefined`, as the program below shows.
+  /messages\(\)\.queueMax/,
 ]
 
 it('options take undefined under exactOptionalPropertyTypes', () => {

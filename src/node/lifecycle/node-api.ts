@@ -76,8 +76,12 @@ export interface Node extends NamedSystems, Presence {
   unregister(name: string, version?: string): number
   /** Hooks around every call, in the order added. */
   use(middleware: CallMiddleware): void
+  /** The same, where some hooks may be `undefined`. */
+  use(middleware: SomeHooks<CallMiddleware>): void
   /** Hooks around every publication of a client. */
   usePublish(middleware: PublishMiddleware): void
+  /** The same, where some hooks may be `undefined`. */
+  usePublish(middleware: SomeHooks<PublishMiddleware>): void
   /**
    * Publishes on this node; the number of subscriptions that got the message. If the event has to wait for an asynchronous schema of the contract,
    * the number is 0, and an invalid event is logged.
@@ -170,7 +174,7 @@ export interface Node extends NamedSystems, Presence {
   attach(server: Server, options?: AttachOptions): Attachment
   /**
    * Ends the program on SIGINT (Ctrl-C) or SIGTERM: first the attached web servers, then the node with its consumers, then the process. A second signal ends the
-   * process at once.
+   * process at once. A program without a web server has until the default of `timeoutMs` to finish other work.
    */
   stopOnSignals(): void
   /** The same, with the other parts of the program in their order. @throws InvalidOptionError */
@@ -178,3 +182,6 @@ export interface Node extends NamedSystems, Presence {
   /** Waits for the handlers of its consumers, stops accepting, lets running requests finish for half a second, closes every connection. Idempotent. */
   stop(): Promise<void>
 }
+
+/** Under `exactOptionalPropertyTypes`, an optional method does not take `undefined`. */
+type SomeHooks<Hooks> = { [Name in keyof Hooks]: Hooks[Name] | undefined }

@@ -63,7 +63,16 @@ export function metricElection(clusterId: string): LeaderElection {
 /** The same once metrics of `quorumSize` clusters are known, and the own cluster until then. Of equal ones, the own cluster leads, or else the last by name. */
 export function quorumElection(
   clusterId: string,
-  { quorumSize = 3 }: { readonly quorumSize?: number } = {},
+  { quorumSize }?: { readonly quorumSize?: number },
+): LeaderElection
+/** The same, where the option may be `undefined`. */
+export function quorumElection(
+  clusterId: string,
+  options?: { readonly quorumSize?: number | undefined },
+): LeaderElection
+export function quorumElection(
+  clusterId: string,
+  { quorumSize = 3 }: { readonly quorumSize?: number | undefined } = {},
 ): LeaderElection {
   if (!optionRules.count.holds(quorumSize))
     throw new InvalidOptionError(
@@ -84,7 +93,16 @@ export function quorumElection(
 /** The node that a Raft group has elected, by its URL: one for all namespaces. */
 export function raftElection(
   group: RaftGroup,
-  { leaderWaitMs = 5_000 }: { readonly leaderWaitMs?: number } = {},
+  { leaderWaitMs }?: { readonly leaderWaitMs?: number },
+): LeaderElection
+/** The same, where the option may be `undefined`. */
+export function raftElection(
+  group: RaftGroup,
+  options?: { readonly leaderWaitMs?: number | undefined },
+): LeaderElection
+export function raftElection(
+  group: RaftGroup,
+  { leaderWaitMs = 5_000 }: { readonly leaderWaitMs?: number | undefined } = {},
 ): LeaderElection {
   return {
     async electLeader(namespace) {
