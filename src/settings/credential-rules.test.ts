@@ -18,6 +18,21 @@ describe('credentials', () => {
     ).toEqual(['peerAuthTokens.fabric: admits clients too: whoever has it may join as a node'])
   })
 
+  it('with listed rights admit no node, and are worth no warning', () => {
+    const pages = { authTokens: { pages: 'T' }, tokenRights: { pages: { call: ['price'] } } }
+    const admitsNodes = (key: string) => [expect.stringContaining(`${key}: admits nodes`)]
+
+    expect(warnings(pages)).toEqual([])
+    expect(warnings({ ...pages, authTokens: { pages: 'T', app: 'U' } })).toEqual(
+      admitsNodes('authTokens'),
+    )
+    expect(warnings({ ...pages, apiKeys: { app: 'U' } })).toEqual(admitsNodes('apiKeys'))
+    expect(warnings({ ...pages, authTokenFile: 'tokens' })).toEqual(admitsNodes('authTokenFile'))
+    expect(warnings({ ...pages, tokenRights: { pages: { role: 'reader' } } })).toEqual(
+      admitsNodes('authTokens'),
+    )
+  })
+
   it('of a tenant can not be one of a node', () => {
     const tenants = {
       discoveryTenantMode: true,

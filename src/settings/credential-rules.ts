@@ -32,7 +32,7 @@ function checkPeerSecrets(settings: Settings, place: Place): void {
 /** Who may join as a node. */
 function checkPeerAdmission(settings: Settings, place: Place): void {
   const { peerApiKeys, peerAuthTokens } = settings
-  const clientKey = clientCredentials(settings)
+  const clientKey = unlimitedCredentials(settings)
   if (Object.keys(peerAuthTokens).length + Object.keys(peerApiKeys).length > 0) {
     if (settings.peerAuthToken === null && settings.peerApiKey === null) {
       place
@@ -47,7 +47,7 @@ function checkPeerAdmission(settings: Settings, place: Place): void {
       .warn(
         `admits nodes as well as clients: give nodes credentials of their own in ${keyIn(place, 'peerAuthTokens')}`,
       )
-  } else if (settings.discoveryTenantMode && !settings.tlsRequireClientCert) {
+  } else if (settings.discoveryTenantMode && !asksClientsForCredentials(settings)) {
     place
       .setting('discoveryTenantMode')
       .warn(
@@ -56,14 +56,25 @@ function checkPeerAdmission(settings: Settings, place: Place): void {
   }
 }
 
-/** The first setting by which clients have credentials. */
-function clientCredentials({
+function asksClientsForCredentials({
+  apiKeys,
+  authTokens,
+  tlsRequireClientCert,
+}: Settings): boolean {
+  return tlsRequireClientCert || Object.keys({ ...apiKeys, ...authTokens }).length > 0
+}
+
+/** The first setting with a credential that `token_rights` does not limit. Only those admit nodes. The names in a token file can change. */
+function unlimitedCredentials({
   apiKeys,
   authTokenFile,
   authTokens,
+  tokenRights,
 }: Settings): 'authTokens' | 'apiKeys' | 'authTokenFile' | undefined {
-  if (Object.keys(authTokens).length > 0) return 'authTokens'
-  if (Object.keys(apiKeys).length > 0) return 'apiKeys'
+  const limits = fabricLimits(tokenRights)
+  const isUnlimited = (name: string): boolean => !Object.hasOwn(limits, name)
+  if (Object.keys(authTokens).some(isUnlimited)) return 'authTokens'
+  if (Object.keys(apiKeys).some(isUnlimited)) return 'apiKeys'
   return authTokenFile === null ? undefined : 'authTokenFile'
 }
 
