@@ -3,7 +3,7 @@
  */
 import './node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
-import type { WhereNamed } from './client/for-nodes.ts'
+import { connectOptions, type WhereNamed } from './client/for-nodes.ts'
 import {
   type Api,
   type Client,
@@ -35,11 +35,8 @@ export function connect<A extends Api = never>(
 ): Promise<TypedClient<NoInfer<A>>>
 /** Connects to a node by `ws:`, `wss:`, `tcp:` or `tcps:` URL. @throws TransportError */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
-export async function connect(target: string | ClientOptions): Promise<unknown> {
-  return connectWith(
-    dialer(),
-    await traced(named(typeof target === 'string' ? { url: target } : target)),
-  )
+export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
+  return connectWith(dialer(), await traced(named(connectOptions(target, second))))
 }
 
 /** Connects with the types of a contract, and checks events and queue messages against it. @throws NotConnectedError */

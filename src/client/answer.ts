@@ -100,7 +100,8 @@ function errorOf(kind: Kind, error: NonNullable<ResponseFrame['error']>): MpregE
   return rpcErrorOf(isUnserved ? { code: RPC_CODES.commandNotFound, message: NO_CACHE } : error)
 }
 
-const NO_CACHE = 'this node has no cache: start it with --enable-cache, or set enable_default_cache'
+const NO_CACHE =
+  'this node has no cache: start it with --enable-cache, or set enable_default_cache (in a program: enableDefaultCache)'
 
 /** The same as for any other call, with the reports of the nodes on its way. */
 function tracedOutcome(frame: ResponseFrame, text: string, raisesFailures: boolean): TracedOutcome {

@@ -192,6 +192,17 @@ export function checkOptions(where: keyof typeof RULES, given: object): void {
   if (problem !== undefined) throw new InvalidOptionError(problem)
 }
 
+/**
+ * The options that the arguments of `connect` stand for.
+ * @param second other clients take their options there, so ignoring an object would drop a token or TLS settings
+ * @throws InvalidOptionError
+ */
+export function connectOptions(target: string | ClientOptions, second: unknown): ClientOptions {
+  if (is.object.holds(second))
+    throw new InvalidOptionError('connect takes one argument: write connect({ url, ...options })')
+  return typeof target === 'string' ? { url: target } : target
+}
+
 /** @param what names the argument: "the name of a function". @throws InvalidOptionError */
 export function checkName(what: string, given: unknown): void {
   if (typeof given !== 'string' || given === '')

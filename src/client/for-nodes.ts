@@ -1,7 +1,7 @@
 /** The part of the client that a node uses for its own program. It loads nothing that dials. */
 
 export type { Callable, Client } from './api.ts'
-export { contractRule } from './check-options.ts'
+export { connectOptions, contractRule } from './check-options.ts'
 export type * from './contract/api-types.ts'
 export type { ContractChecks } from './contract/checks.ts'
 export type { Contract } from './contract/contract.ts'

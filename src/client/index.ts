@@ -4,6 +4,7 @@
  */
 import { dialNativeWebSocket } from '../transport/browser.ts'
 import type { Client, ClientOptions, Functions } from './api.ts'
+import { connectOptions } from './check-options.ts'
 import { connectWith } from './client.ts'
 import { connectClusterWith } from './cluster/cluster.ts'
 import type { ClusterClient, ClusterClientOptions } from './cluster/cluster-api.ts'
@@ -146,8 +147,8 @@ export function connect<A extends Api = never>(
 ): Promise<TypedClient<NoInfer<A>>>
 /** Connects to a node by `ws:` or `wss:` URL. @throws TransportError */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
-export function connect(target: string | ClientOptions): Promise<unknown> {
-  return connectWith(dialNativeWebSocket, typeof target === 'string' ? { url: target } : target)
+export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
+  return connectWith(dialNativeWebSocket, connectOptions(target, second))
 }
 
 /** Connects with the types of a contract, and checks events and queue messages against it. @throws NotConnectedError */

@@ -2,6 +2,7 @@ import { getEventListeners } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { afterAll, afterEach, beforeAll, describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
+import { connect as connectInBrowser } from '../../src/client/index.ts'
 import {
   type Client,
   ClientClosedError,
@@ -233,6 +234,15 @@ describe('failures', () => {
   it('of the first connection reject, with one line', async () => {
     await expect(connect('ws://127.0.0.1:9')).rejects.toThrow(/ECONNREFUSED/)
     await expect(connect('gopher://x')).rejects.toThrow('Unsupported transport protocol: gopher')
+  })
+
+  it('of options beside the URL show where they belong', async () => {
+    for (const dial of [connect, connectInBrowser]) {
+      const connecting = Reflect.apply(dial, undefined, ['gopher://x', { authToken: 'T' }])
+      await expect(connecting).rejects.toThrow('write connect({ url, ...options })')
+      // `map` passes an index as the second argument.
+      await expect(['gopher://x'].map(dial)[0]).rejects.toThrow('Unsupported transport protocol')
+    }
   })
 
   it('of a closed client say so', async () => {

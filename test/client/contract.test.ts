@@ -7,6 +7,7 @@ import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import {
   connect,
   connectCluster,
+  createNode,
   defineContract,
   InvalidOptionError,
   RpcError,
@@ -166,6 +167,11 @@ describe('a contract', () => {
   ])('says what is wrong with it: %#', (given, problem) => {
     expect(() => defineContract(given as never)).toThrow(InvalidOptionError)
     expect(() => defineContract(given as never)).toThrow(problem)
+  })
+
+  it('is refused among the settings of a node, with the place where it belongs', async () => {
+    const creating = createNode({ contract: defineContract({}) } as never)
+    await expect(creating).rejects.toThrow('write createNode(settings, { contract })')
   })
 })
 

@@ -97,7 +97,8 @@ describe('a message for a queue elsewhere', () => {
     const { fabric, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
     expect(await fabric.settle(queues(0).sendAnywhere('nowhere', 1))).toMatchObject({
       success: false,
-      error_message: 'Queue nowhere not found in fabric catalog; create it with queue_create',
+      error_message:
+        'Queue nowhere not found in fabric catalog; create it with queues.create() or mpreg queue create',
     })
     expect(
       await fabric.settle(queues(0).sendAnywhere('q', 1, { targetCluster: 'mars' })),

@@ -234,7 +234,7 @@ describe('a client without a library for queues', () => {
     await call('queue_create', { queue_name: 'invoices' })
     await expect(call('queue_info', { queue_name: 'none' })).rejects.toMatchObject({
       details: expect.stringContaining(
-        'QueueNotFoundError: Queue none does not exist; create it with queue_create',
+        'QueueNotFoundError: Queue none does not exist; create it with queues.create() or mpreg queue create',
       ),
     })
     await expect(call('queue_info', { queue_name: 'invocies' })).rejects.toMatchObject({
@@ -242,7 +242,8 @@ describe('a client without a library for queues', () => {
     })
     expect(await call('queue_send', { queue_name: 'none', payload: 1 })).toMatchObject({
       success: false,
-      error_message: 'Queue none not found in fabric catalog; create it with queue_create',
+      error_message:
+        'Queue none not found in fabric catalog; create it with queues.create() or mpreg queue create',
     })
     await expect(
       call('queue_create', { queue_name: 'x', config: { max_size: 0 } }),

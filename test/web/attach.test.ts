@@ -1,6 +1,6 @@
 /** A node on the port of a web server: clients connect there, and everything else on that port works as before. */
 import { once } from 'node:events'
-import { type IncomingMessage, request } from 'node:http'
+import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http'
 import { createServer as createHttpsServer, request as httpsRequest } from 'node:https'
 import type { Server } from 'node:net'
 import { serve } from '@hono/node-server'
@@ -157,6 +157,16 @@ describe('a node attached to a web server', () => {
     expect(await statuses()).toEqual([101, 200, 200])
     await node.stop()
     expect(await statuses()).toEqual([503, 503, 200])
+  })
+
+  it('names the cause to a client that comes too early, or without the path', async () => {
+    const node = await createQuietNode()
+    const server = createHttpServer((_request, response) => response.writeHead(404).end())
+    node.attach(server)
+    const at = await listen(server)
+
+    await expect(connect(`ws://${at}/mpreg`)).rejects.toThrow('the node has not started')
+    await expect(connect(`ws://${at}`)).rejects.toThrow('such as /mpreg')
   })
 
   it('lets the server close, after the running calls of its clients', async () => {

@@ -109,6 +109,11 @@ export function createNode<A extends Api>(
 ): Promise<TypedNode<A>>
 export function createNode(input?: SettingsInput, deps?: NodeDeps): Promise<Node>
 export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {}): Promise<unknown> {
+  // `connect` takes its contract among the options, so programs try that here too.
+  if (contractRule.holds(memberAt(input, 'contract')))
+    throw new InvalidOptionError(
+      'a contract is no setting: write createNode(settings, { contract })',
+    )
   const declarations = declarationsOf(deps.systems)
   const originOf: SettingOrigin = (path) =>
     (memberAt(input, ...path.map(camelCase)) ?? null) === null ? null : 'the program'

@@ -38,7 +38,8 @@ export const cacheSystem: SystemDefinition<NodeCache, CacheSnapshot | undefined>
     cache_lease_end: 'where_it_arrives',
     cache_wait: 'anywhere',
   },
-  whereNone: 'start a node with --enable-cache, or set enable_default_cache',
+  whereNone:
+    'start a node with --enable-cache, or set enable_default_cache (in a program: enableDefaultCache)',
   waitingFunctions: ['cache_lease', 'cache_wait'],
   metrics: cacheMetrics,
   charts: ['cache_hit_ratio', 'cache_entries', 'cache_used_bytes'],

@@ -48,7 +48,8 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
     ],
     queue_job_submit: ['queue_job_status'],
   },
-  whereNone: 'start a node with --enable-queue, or set enable_default_queue',
+  whereNone:
+    'start a node with --enable-queue, or set enable_default_queue (in a program: enableDefaultQueue)',
   waitingFunctions: ['queue_job_status', 'queue_receive'],
   explains: [
     {

@@ -598,6 +598,7 @@ function deniedError(url: string, status: number): AccessDeniedError {
 const DENIALS: Readonly<Record<number, string>> = {
   401: 'it requires a valid token or API key',
   403: 'it does not accept web pages from this origin',
-  503: 'its connection limit is reached',
+  503: 'the node has not started, is stopping, or has reached its connection limit',
 }
-const NO_NODE = 'no node listens there; it may be a monitoring port'
+const NO_NODE =
+  'no node listens there; it may be a monitoring port, or a web server that needs a path such as /mpreg'

@@ -243,7 +243,9 @@ export class QueueAccess {
     const names = queues.discover().map(({ queue_name }) => queue_name)
     const nearest = nearestName(queueName, names, (other) => visibility.shows(other, caller))
     const hint =
-      nearest === undefined ? 'create it with queue_create' : `did you mean '${nearest}'?`
+      nearest === undefined
+        ? 'create it with queues.create() or mpreg queue create'
+        : `did you mean '${nearest}'?`
     return new QueueNotFoundError(`Queue ${queueName} does not exist; ${hint}`)
   }
 }

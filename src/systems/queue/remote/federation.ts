@@ -201,7 +201,7 @@ export class QueueFederation {
       if (where.length > 0) return `Queue ${name} can not be reached: it is on ${where.join(', ')}`
     }
     if (cluster === undefined)
-      return `Queue ${name} not found in fabric catalog; create it with queue_create`
+      return `Queue ${name} not found in fabric catalog; create it with queues.create() or mpreg queue create`
     if (cluster === clusterId)
       return entry === undefined ? `Queue ${name} does not exist` : undefined
     if (fabric.allowsCluster(cluster)) return undefined
