@@ -19,7 +19,23 @@ const alone = [
   'node/{growth,process-probe}',
   'operator/**',
   'storage/full-disk-journal',
-].map((name) => `test/${name.endsWith('**') ? `${name}/*` : name}.test.ts`)
+].map(testFiles)
+
+/** They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that the simulator is compiled once. */
+const simulated = [
+  'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
+  'client/presence',
+  'diagnosis/diagnosis',
+  'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
+  'fabric/{namespace-policy,own-changes,topologies}',
+  'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
+  'raft/{histories,mixed-groups}',
+  'sim/**',
+].map(testFiles)
+
+function testFiles(name: string): string {
+  return `test/${name.endsWith('**') ? `${name}/*` : name}.test.ts`
+}
 
 /** Vitest reads this once, so that a bundle would not follow the changes it watches for. */
 const isSingleRun = process.argv.includes('run')
@@ -66,9 +82,13 @@ export default defineConfig({
         test: {
           name: 'shared',
           include: ['test/**/*.test.ts'],
-          exclude: [long, ...alone],
+          exclude: [long, ...alone, ...simulated],
           isolate: false,
         },
+      },
+      {
+        extends: true,
+        test: { name: 'simulated', include: simulated, exclude: [long], isolate: false },
       },
       {
         extends: true,

@@ -31,6 +31,14 @@ interface Outcome {
   readonly output: string
 }
 
+type OutputMode = 'collect' | 'show'
+
+interface RunOptions {
+  readonly mode: OutputMode
+  readonly variables?: NodeJS.ProcessEnv
+  readonly isLowPriority?: boolean
+}
+
 const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
 
 /** Each checker of the compiler works out the shared types again, so it gets only the cores that the tests leave. */
@@ -80,7 +88,8 @@ async function main(args: string[]): Promise<void> {
   heading(long ? 'long tests' : 'tests')
   // Without a bundle, as of sources with a syntax error, the processes of tests load the sources themselves.
   if (args.length === 0) await bundleSources().catch(() => {})
-  const tests = await runVitest(long ? 'vitest.long.config.ts' : 'vitest.config.ts', selection)
+  const config = long ? 'vitest.long.config.ts' : 'vitest.config.ts'
+  const tests = await (args.length === 0 ? runAllTests(config) : runVitest(config, selection))
   const failedChecks = await reportChecks(outcomes)
 
   console.log()
@@ -102,7 +111,7 @@ function startChecks(todo: readonly Check[]): RunningCheck[] {
   async function run(script: readonly string[]): Promise<Outcome> {
     if (free > 0) free--
     else await new Promise<void>((resolve) => waiting.push(resolve))
-    const outcome = await runNode(script, 'collect')
+    const outcome = await runNode(script, { mode: 'collect', isLowPriority: true })
     const next = waiting.shift()
     if (next) next()
     else free++
@@ -124,8 +133,31 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
   return failed
 }
 
+/**
+ * Tests with sockets and processes wait much, so they get more workers than there are cores. Tests in virtual time only compute: each further
+ * worker would load and optimise the same code again. They run beside the others, and fill the time in which those wait.
+ */
+async function runAllTests(config: string): Promise<Totals> {
+  const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
+  const [waiting, computing] = await Promise.all([
+    runVitest(config, ['--project=alone', '--project=shared']),
+    runVitest(
+      config,
+      ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`],
+      'collect',
+    ),
+  ])
+  heading('tests in virtual time')
+  console.log(computing.output.trimEnd())
+  return { passed: waiting.passed + computing.passed, failed: waiting.failed + computing.failed }
+}
+
 /** A failure that left no totals behind, such as a broken configuration, still counts as one. */
-async function runVitest(config: string, selection: readonly string[]): Promise<Totals> {
+async function runVitest(
+  config: string,
+  selection: readonly string[],
+  mode: OutputMode = 'show',
+): Promise<Totals & Pick<Outcome, 'output'>> {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-test-'))
   const report = path.join(folder, 'totals.json')
   try {
@@ -137,11 +169,11 @@ async function runVitest(config: string, selection: readonly string[]): Promise<
       ...reporters,
       ...selection,
     ]
-    const { ok } = await runNode(args, 'show', { MPREG_TEST_TOTALS: report })
+    const { ok, output } = await runNode(args, { mode, variables: { MPREG_TEST_TOTALS: report } })
     const totals: Totals = existsSync(report)
       ? JSON.parse(readFileSync(report, 'utf8'))
       : { passed: 0, failed: 0 }
-    return ok ? totals : { ...totals, failed: Math.max(1, totals.failed) }
+    return { passed: totals.passed, failed: Math.max(ok ? 0 : 1, totals.failed), output }
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -150,8 +182,7 @@ async function runVitest(config: string, selection: readonly string[]): Promise<
 /** Each child leads its own process group, because some tools are launchers that would leave the real program behind. */
 function runNode(
   args: readonly string[],
-  mode: 'collect' | 'show',
-  variables: NodeJS.ProcessEnv = {},
+  { mode, variables = {}, isLowPriority = false }: RunOptions,
 ): Promise<Outcome> {
   const began = performance.now()
   const env = {
@@ -168,7 +199,7 @@ function runNode(
     stdio,
     detached: process.platform !== 'win32',
   })
-  if (mode === 'collect' && child.pid !== undefined)
+  if (isLowPriority && child.pid !== undefined)
     setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
   running.add(child)
   let output = ''
