@@ -496,6 +496,12 @@ export class Fabric {
     this.routing.connected(peer, cluster)
   }
 
+  /**
+   * The last link to a node has ended. That alone does not make the node dead: membership probes it through others, or suspects it if it does
+   * not speak SWIM. Routes through the link are withdrawn, and a configured peer is dialled again soon.
+   *
+   * `RemoteCalls` observes the same event, and gives up the open calls that were sent over the link.
+   */
   #onLinkLost(event: Extract<ConnectionEvent, { type: 'connection_lost' }>): void {
     const { cluster_id: cluster, node_url: peer, why } = event
     this.hubs?.lost(peer)
