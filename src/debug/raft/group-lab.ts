@@ -39,7 +39,8 @@ export async function withGroup<T>(
   const raftMembers = ports.map((port) => `ws://127.0.0.1:${port}`)
   const members: LabMember[] = []
   const settings = (index: number) => ({
-    ...{ port: ports[index] as number, raftMembers },
+    port: ports[index] as number,
+    raftMembers,
     persistenceConfig: { mode: 'sqlite', dataDir: join(directory, `${index}`) } as const,
   })
   const prepare = (node: Node, index: number) => {

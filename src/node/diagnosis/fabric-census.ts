@@ -58,7 +58,9 @@ export function createFabricCensus(
     const silentMs = Math.min(...ids.map(silentMsOf))
     return {
       namesakes: {
-        ...{ name, nodes: ids, since: sharedSince.at },
+        name,
+        nodes: ids,
+        since: sharedSince.at,
         ...(silentMs < upMs && { answered_at: clock.wall() - silentMs / 1000 }),
       },
     }

@@ -29,11 +29,12 @@ import { clusterEdges, clusterRows } from './fabric/clusters.ts'
 import { FabricChanges } from './fabric/fabric-changes.ts'
 import { FabricClients } from './fabric/fabric-clients.ts'
 import { historyAnswers, nodeAnswers, routeAnswers } from './fabric-answers.ts'
-import { createAsking } from './node-queries.ts'
+import { createAsking, type OwnAsking } from './node-queries.ts'
 import { NodeRecords, type NodeRecordsDeps } from './node-records.ts'
 import { resolveNode } from './nodes/find-node.ts'
 import { pagesOfNeighbours } from './nodes/neighbour-dashboards.ts'
 import { followNodes } from './nodes/node-changes.ts'
+import type { NodeTable } from './nodes/node-table.ts'
 import { type SelfAnswers, selfAnswers } from './own-answers.ts'
 import { queueAnswers } from './queues/queue-answers.ts'
 import { GoneQueues } from './queues/unavailable-queues.ts'
@@ -91,13 +92,7 @@ export class NodeManagement {
       // Whoever has changed something sees it in the next answer.
       onAsked: asking.forget,
     })
-    const others = (isWanted: (row: NodeRow) => boolean = () => true): readonly NodeRow[] => {
-      const askable = asking.askableNodes()
-      return table
-        .rows()
-        .filter((row) => row.node_id !== nodeId && row.status !== 'unavailable' && isWanted(row))
-        .filter((row) => askable.has(row.node_id))
-    }
+    const others = askableRows(table, asking, nodeId)
     const { monitoringUrl, name } = details
     const clients = new FabricClients({ running, name, table, asking, others })
     const acknowledgements = createSharedAcknowledgements({ env, nodeId, name, problems, asking })
@@ -105,7 +100,10 @@ export class NodeManagement {
     const { restart, settings: inForce } = node
     const parts = { running, log, settings: inForce, nodes: table, audit: this.#audit, asking }
     this.#actions = createOwnActions({
-      ...{ ...parts, name, patient, edges, restart, monitoringUrl },
+      node: { ...parts, name, edges, restart, monitoringUrl },
+      audit: this.#audit,
+      asking,
+      patient,
       clients: clients.control,
       problems: { problems, acknowledgements },
       records: async () => (await this.views.audit(0, clock.wall() + AHEAD_SECONDS)).rows,
@@ -276,4 +274,15 @@ function changeOf(record: AuditRecord): Change {
 /** That the record is about. */
 function nodeIn({ subjects }: AuditRecord): string | null {
   return subjects.find(({ kind }) => kind === 'node')?.id ?? null
+}
+
+/** Lists the other nodes that can be asked now. */
+function askableRows(table: NodeTable, asking: OwnAsking<SelfAnswers>, nodeId: string) {
+  return (isWanted: (row: NodeRow) => boolean = () => true): readonly NodeRow[] => {
+    const askable = asking.askableNodes()
+    return table
+      .rows()
+      .filter((row) => row.node_id !== nodeId && row.status !== 'unavailable' && isWanted(row))
+      .filter((row) => askable.has(row.node_id))
+  }
 }

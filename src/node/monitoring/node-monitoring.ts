@@ -62,20 +62,22 @@ export class NodeMonitoring {
     this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
     const { telemetry } = this
     this.#silences = systems.of(silencesSystem).api as Silences
-    this.problems = new NodeProblems({
-      env,
-      place: { nodeId, clusterId: settings.clusterId },
-      fabric,
-      callNode: remote.callNode,
-      alerts: telemetry.alerts,
-      examine,
-      statuses: () => this.#management.views.nodes().map(({ status }) => status),
-      silences: {
-        of: (problem) => this.#silenceOf(problem),
-        observe: (observer) => this.#silences.observe(observer),
+    this.problems = new NodeProblems(
+      {
+        env,
+        fabric,
+        callNode: remote.callNode,
+        alerts: telemetry.alerts,
+        examine,
+        statuses: () => this.#management.views.nodes().map(({ status }) => status),
+        silences: {
+          of: (problem) => this.#silenceOf(problem),
+          observe: (observer) => this.#silences.observe(observer),
+        },
+        audit: systems.of(auditSystem).api as Audit,
       },
-      audit: systems.of(auditSystem).api as Audit,
-    })
+      { nodeId, clusterId: settings.clusterId },
+    )
     this.#quietAlerts = new QuietAlerts({
       clock: env.clock,
       alerts: telemetry.alerts,

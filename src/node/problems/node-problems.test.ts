@@ -90,23 +90,25 @@ function createFabric(env: Env, ...ids: readonly string[]) {
       },
     }
     const examine = () => found.get(id) ?? []
-    const problems = new NodeProblems({
-      env,
-      place: { nodeId: id, clusterId: 'oak' },
-      fabric,
-      callNode,
-      alerts,
-      examine,
-      statuses: () => ['healthy'],
-      silences: { of: () => undefined, observe: () => () => {} },
-      audit: {
-        observe(observer) {
-          const change = observer as () => void
-          changed.add(change)
-          return () => changed.delete(change)
+    const problems = new NodeProblems(
+      {
+        env,
+        fabric,
+        callNode,
+        alerts,
+        examine,
+        statuses: () => ['healthy'],
+        silences: { of: () => undefined, observe: () => () => {} },
+        audit: {
+          observe(observer) {
+            const change = observer as () => void
+            changed.add(change)
+            return () => changed.delete(change)
+          },
         },
       },
-    })
+      { nodeId: id, clusterId: 'oak' },
+    )
     joined.set(id, problems)
     return { problems, acknowledged, withdrawn }
   }

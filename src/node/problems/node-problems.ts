@@ -32,9 +32,13 @@ import { createOtherNodes, type OtherNodes } from './other-nodes.ts'
 import { watchReports } from './report-watch.ts'
 import type { SelfExamination } from './self-examination.ts'
 
+interface NodePlace {
+  readonly nodeId: string
+  readonly clusterId: string
+}
+
 export interface NodeProblemsDeps {
   readonly env: Env
-  readonly place: { readonly nodeId: string; readonly clusterId: string }
   readonly fabric: Pick<Fabric, 'catalog' | 'membership' | 'peers'>
   readonly callNode: CallNode
   readonly alerts: Pick<Alerts, 'acknowledge' | 'withdraw'>
@@ -66,6 +70,7 @@ const SOON_MS = 200
 
 export class NodeProblems {
   readonly #deps: NodeProblemsDeps
+  readonly #nodeId: string
   readonly #clock: Env['clock']
   readonly #book: ProblemBook
   readonly #others: OtherNodes
@@ -78,12 +83,12 @@ export class NodeProblems {
   #stopKeeping: (() => Promise<void>) | undefined
   #cancelSoon: Cancel | undefined
 
-  constructor(deps: NodeProblemsDeps) {
-    const { callNode, env, fabric, place, silences } = deps
-    const { clusterId, nodeId } = place
+  constructor(deps: NodeProblemsDeps, { clusterId, nodeId }: NodePlace) {
+    const { callNode, env, fabric, silences } = deps
     const { clock, random } = env
     const { catalog, membership, peers } = fabric
     this.#deps = deps
+    this.#nodeId = nodeId
     this.#clock = clock
     this.#book = new ProblemBook(env, (problem) => silences.of(problem))
     this.#others = createOtherNodes({
@@ -226,7 +231,7 @@ export class NodeProblems {
   #isRefuted({ refutedBy = [], since = this.#clock.wall() }: Suspicion): boolean {
     return refutedBy.some(
       (id) =>
-        id === this.#deps.place.nodeId ||
+        id === this.#nodeId ||
         (this.#deps.fabric.membership.stateOf(id) !== 'failed' && this.#lastSignOf(id) > since),
     )
   }
@@ -282,7 +287,7 @@ export class NodeProblems {
   #isPending(id: string): boolean {
     const state = this.#deps.fabric.membership.stateOf(id)
     if (
-      id === this.#deps.place.nodeId ||
+      id === this.#nodeId ||
       state === 'failed' ||
       state === 'left' ||
       this.#others.hasAnswered(id)

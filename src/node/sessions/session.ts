@@ -57,7 +57,6 @@ export interface SessionDeps {
   readonly settings: Settings
   readonly exchange: Exchange
   readonly publications: Publications
-  readonly presence: NodePresence
   readonly visibility: Pick<Visibility, 'rights' | 'viewers'>
   /** What systems do with frames of clients, by role. */
   readonly roles: Systems['roles']
@@ -67,6 +66,7 @@ export interface SessionDeps {
 
 /** The rest of the fabric, as sessions use it. */
 export interface SessionFabric {
+  readonly presence: NodePresence
   /** Runs requests, those of other clusters by the rules for them. */
   readonly requests: Pick<AdmittedRequests, 'abandon' | 'execute'>
   /** Called when a connection brings a frame that only nodes send. */
@@ -267,8 +267,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   close(info: CloseInfo): void {
-    const { exchange, fabric, presence, records } = this.#deps
-    presence.removeOwner(this)
+    const { exchange, fabric, records } = this.#deps
+    fabric.presence.removeOwner(this)
     const subscriptions = exchange.removeOwner(this)
     const inFlight = this.inFlight.size
     const nodeId = this.#peer?.link?.nodeId
@@ -387,7 +387,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   #subscribe(frame: Frame, text: string): void {
-    const { exchange, fabric, presence, records, visibility } = this.#deps
+    const { exchange, fabric, records, visibility } = this.#deps
     records.counters.subscribe++
     try {
       const { u, subscription } =
@@ -396,7 +396,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
           : decodeSubscribe(frame)
       const outcome = exchange.subscribe(this, subscription, () => {
         visibility.rights?.demandSubscribe(this.#caller, subscription.patterns)
-        presence.admit(subscription)
+        fabric.presence.admit(subscription)
       })
       records.subscribed(outcome.ok)
       if (!outcome.ok) {
@@ -431,20 +431,20 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /** The acknowledgement follows the first report, which has all members. */
   #watchPresence(frame: Frame): void {
-    const { presence, records, visibility } = this.#deps
+    const { fabric, records, visibility } = this.#deps
     records.counters.subscribe++
     try {
       const { subscription_id: id, topic, u } = decodePresenceWatch(frame)
       visibility.rights?.demandSubscribe(this.#caller, [{ pattern: topic, exact: true }])
       const tail = notificationTail(id)
       let isFirst = true
-      presence.watchFor(this, id, topic, (report) => {
+      fabric.presence.watchFor(this, id, topic, (report) => {
         try {
           this.connection.send(encodeNotification(report, tail, 'live'))
           if (isFirst) this.#send(encodeAck(u, true, null))
         } catch (error) {
           // A watch must have no gap. A client that reconnects asks for all members, and learns why it can not have them.
-          presence.unwatch(this, id)
+          fabric.presence.unwatch(this, id)
           const why = `the members of ${topic} do not fit into one message: ${errorLine(error)}`
           if (isFirst) this.#send(encodeAck(u, false, why))
           else this.connection.close(CLOSE_POLICY_VIOLATION, 'a change of presence is too large')
@@ -457,12 +457,12 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   #unsubscribe(frame: Frame): void {
-    const { exchange, presence, records } = this.#deps
+    const { exchange, fabric, records } = this.#deps
     records.counters.unsubscribe++
     try {
       const { u, subscriptionId } = decodeUnsubscribe(frame)
       const known =
-        exchange.unsubscribe(this, subscriptionId) || presence.unwatch(this, subscriptionId)
+        exchange.unsubscribe(this, subscriptionId) || fabric.presence.unwatch(this, subscriptionId)
       this.#tails?.delete(subscriptionId)
       this.#replays?.delete(subscriptionId)
       this.#send(encodeAck(u, known, null))

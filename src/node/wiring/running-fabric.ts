@@ -196,11 +196,11 @@ export class RunningFabric {
       settings,
       exchange,
       publications,
-      presence: this.host.presence,
       visibility,
       roles: systems.roles,
       records: sessionRecords,
       fabric: {
+        presence: this.host.presence,
         requests: this.#requests,
         acceptPeer: (connection, isTenant) => this.fabric.peers.accepted(connection, isTenant),
         synced: () => this.fabric.sync.barrier(),

@@ -1,16 +1,12 @@
 /** The actions of a running node: the table of all, and what carries them out here or sends them on. */
 import type { ManagementCommand } from '../../../monitor/index.ts'
 import type { ActionSubject } from '../../../system/index.ts'
-import type { AuditRecord, ClusterEdge, NodeRow } from '../../../wire/index.ts'
+import type { AuditRecord, NodeRow } from '../../../wire/index.ts'
 import type { Audit } from '../../audit/audit.ts'
 import { clientActions, clientSubject } from '../../clients/client-actions.ts'
 import type { ClientControl } from '../../clients/client-control.ts'
-import type { Restart } from '../../lifecycle/restart.ts'
-import type { SettingsInForce } from '../../lifecycle/settings-in-force.ts'
-import type { LogSwitches } from '../../monitoring/log-switches.ts'
 import type { Silences } from '../../silences/silences.ts'
 import { silencesSystem } from '../../silences/system.ts'
-import type { RunningFabric } from '../../wiring/running-fabric.ts'
 import type { Asking, OwnAsking } from '../node-queries.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 import type { SelfAnswers } from '../own-answers.ts'
@@ -26,24 +22,15 @@ import { revertCommand } from './reverts.ts'
 import { type SilenceControl, silenceActions } from './silence-actions.ts'
 
 export interface OwnActionsDeps {
-  /** Of the node. */
-  readonly name: string
-  readonly running: RunningFabric
-  readonly log: LogSwitches
-  readonly settings: SettingsInForce
-  readonly restart: Restart
-  readonly nodes: NodeTable
+  readonly node: NodeControl & { readonly name: string; readonly nodes: NodeTable }
   readonly audit: Audit
   readonly clients: ClientControl
   readonly problems: ProblemControl
   readonly asking: OwnAsking<SelfAnswers>
   /** Waits as long as an action may take. */
   readonly patient: Asking<ActionAnswers>
-  edges(): readonly ClusterEdge[]
   /** What people did on the nodes of the cluster, the latest first. */
   records(): Promise<readonly AuditRecord[]>
-  /** Null: it has no monitoring service. */
-  monitoringUrl(): string | null
 }
 
 export interface OwnActions {
@@ -54,7 +41,8 @@ export interface OwnActions {
 }
 
 export function createOwnActions(deps: OwnActionsDeps): OwnActions {
-  const { audit, nodes, patient, running } = deps
+  const { audit, patient } = deps
+  const { nodes, running } = deps.node
   const { fabric, host, nodeId } = running
   const { env, settings } = host
   const { clusterId } = settings
@@ -91,17 +79,16 @@ export function createOwnActions(deps: OwnActionsDeps): OwnActions {
   return { table, orders, commands: [...orders.commands, revert], runner }
 }
 
-function sourcesOf(deps: OwnActionsDeps): ActionSource[] {
-  const { clients, name, nodes, problems, running } = deps
+function sourcesOf({ clients, node, problems }: OwnActionsDeps): ActionSource[] {
+  const { name, nodes, running } = node
   const { systems } = running.host
-  const control: NodeControl = deps
   const silencing: SilenceControl = {
     silences: systems.of(silencesSystem).api as Silences,
     name,
     nodes: () => nodes.rows(),
   }
   return [
-    { actions: nodeActions, api: () => control },
+    { actions: nodeActions, api: () => node },
     { actions: problemActions, api: () => problems },
     { actions: silenceActions, api: () => silencing },
     {
@@ -119,12 +106,8 @@ function sourcesOf(deps: OwnActionsDeps): ActionSource[] {
 }
 
 /** Why this node can not be taken out of service now. */
-async function neededNow({
-  asking,
-  edges,
-  nodes,
-  running,
-}: OwnActionsDeps): Promise<string | undefined> {
+async function neededNow({ asking, node }: OwnActionsDeps): Promise<string | undefined> {
+  const { edges, nodes, running } = node
   const { host, nodeId } = running
   const { drain, settings, systems } = host
   if (drain.isOn) return undefined

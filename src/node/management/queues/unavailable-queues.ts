@@ -84,7 +84,10 @@ export class GoneQueues {
     return (
       found && {
         ...found,
-        ...{ consumer_list: [], dead_letters_by_reason: [], config: {}, commands: [] },
+        consumer_list: [],
+        dead_letters_by_reason: [],
+        config: {},
+        commands: [],
       }
     )
   }

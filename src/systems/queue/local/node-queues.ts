@@ -91,7 +91,7 @@ export function createNodeQueues(
   const own =
     settings.persistenceConfig?.mode === 'postgres'
       ? createSharedQueues({ ...deps, nodeId, storage: shared }, preset)
-      : createQueues({ ...deps, claimOnMachine, coordination, storage: kept }, preset)
+      : createQueues({ ...deps, arbiter: { claimOnMachine, coordination }, storage: kept }, preset)
 
   function shared(): SharedStorage {
     return storage() as SharedStorage

@@ -3,7 +3,7 @@
  * configuration says so, and nothing else ever does.
  */
 
-import { type Coordination, type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
+import { type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
 import type { Exchange } from '../../../pubsub/index.ts'
 import type { Storage, StoredQueue } from '../../../storage/index.ts'
 import type { SystemHost } from '../../../system/index.ts'
@@ -54,10 +54,8 @@ class QueueNameError extends MpregError {
 }
 
 export interface QueuesDeps {
-  /** Where there is a group, one node enqueues each recurring message that several have. */
-  readonly coordination?: () => Coordination | undefined
-  /** The same among the processes of a machine. */
-  readonly claimOnMachine?: SystemHost['claimOnMachine']
+  /** Chooses who enqueues a recurring message that several have: among the processes of a machine, and in a coordination group. */
+  readonly arbiter?: Pick<SystemHost, 'claimOnMachine' | 'coordination'>
   readonly env: Env
   readonly exchange: Pick<Exchange, 'subscribe' | 'unsubscribe'>
   /** Named in answers to senders; default: it is not. */
@@ -373,7 +371,8 @@ export class LocalQueues {
   #sendScheduled(
     ...due: Parameters<SchedulesDeps['send']>
   ): QueueSendResult | Promise<QueueSendResult> {
-    const { claimOnMachine, env } = this.#deps
+    const { arbiter, env } = this.#deps
+    const claimOnMachine = arbiter?.claimOnMachine
     if (claimOnMachine === undefined) return this.#sendInGroup(...due)
     const [name, { dueMs, name: schedule }] = due
     const key = JSON.stringify([name, schedule])
@@ -386,7 +385,7 @@ export class LocalQueues {
   #sendInGroup(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
   ): QueueSendResult | Promise<QueueSendResult> {
-    const coordination = this.#deps.coordination?.()
+    const coordination = this.#deps.arbiter?.coordination()
     const { delivery_guarantee: guarantee, payload, topic } = schedule
     const enqueue = () => this.send(false, name, topic, new RawJson(payload), guarantee, options)
     if (coordination === undefined) return enqueue()
