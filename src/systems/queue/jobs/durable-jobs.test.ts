@@ -9,6 +9,8 @@ import { JobDependencies } from './job-dependencies.ts'
 import { jobOptions } from './job-store.ts'
 
 const ONE = new RawJson('1')
+const after = [{ queue_name: 'q', job_id: 'a' }]
+const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after, results: {} }
 
 /** A run of a node with one queue. @param writesLeft the storage loses all writes after so many, as if the node had been killed */
 function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY, more = {}) {
@@ -40,13 +42,12 @@ function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY,
   }
   const states = async (...ids: string[]) =>
     (await queue.jobs.reports(ids)).map(({ result, state }) => result?.text ?? state)
-  return { data, env, isKilled: () => left < 0, queue, states, submit, work }
+  const allowWrites = (count: number) => (left = count)
+  return { allowWrites, data, env, isKilled: () => left < 0, queue, states, submit, work }
 }
 
 describe('jobs of a durable queue', () => {
   it('all complete, and none again that was answered, at whichever write the node is killed', async () => {
-    const after = [{ queue_name: 'q', job_id: 'a' }]
-    const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after, results: {} }
     let writes = 0
     for (let isKilled = true; isKilled; writes++) {
       const first = start(undefined, writes)
@@ -66,6 +67,29 @@ describe('jobs of a durable queue', () => {
       expect(await second.states('a', 'b')).toEqual(['[]', '[[]]'])
     }
     expect(writes).toBeGreaterThan(6)
+  })
+
+  it('report no outcome and keep no blocked job that the storage has refused', async () => {
+    const { allowWrites, env, queue, states, submit } = start()
+    await submit('a')
+    await env.advance(0)
+    allowWrites(0)
+    await expect(queue.jobs.block('b', blocked)).rejects.toThrow()
+    await expect(queue.jobs.cancel('a', 'no')).rejects.toThrow()
+    await expect(states('a')).rejects.toThrow()
+    allowWrites(Number.POSITIVE_INFINITY)
+    await env.advance(1_000)
+    expect(await states('a', 'b')).toEqual(['cancelled', 'unknown'])
+  })
+
+  it('keep their outcome when an earlier write that had failed is retried', async () => {
+    const { allowWrites, data, env, queue, submit } = start(undefined, 1)
+    await submit('a')
+    await env.advance(0)
+    allowWrites(Number.POSITIVE_INFINITY)
+    await queue.jobs.cancel('a', 'no')
+    await env.advance(1_000)
+    expect(await start(data).states('a')).toEqual(['cancelled'])
   })
 
   it('are cancelled, purged and expire while their messages are in the store only', async () => {

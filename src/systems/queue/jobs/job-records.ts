@@ -182,6 +182,18 @@ export class JobRecords {
     if (wasBlocked !== isBlocked) this.#blockedListener?.(id, isBlocked)
   }
 
+  /** A blocked job could not be stored, and its sender gets the error. */
+  discardBlocked(id: string): void {
+    if (!this.blocked.has(id)) return
+    this.#remove(id)
+    this.#blockedListener?.(id, false)
+  }
+
+  /** @throws StorageError: a crash would undo the latest change of this job */
+  checkSaved(id: string): void {
+    this.#init.journal?.checkSaved(JOBS, this.#keyOf(id))
+  }
+
   /** Those without a message: the others go to the queue of another node with their messages. */
   leaving(): JobEntry[] {
     return [...this.blocked, ...this.ended]
@@ -204,8 +216,12 @@ export class JobRecords {
   }
 
   #write(id: string, record: JobRecord | undefined): void {
-    const { journal, name } = this.#init
-    journal?.record(['pair', JOBS, `${name}\n${id}`, record ? JSON.stringify(record) : null])
+    const { journal } = this.#init
+    journal?.record(['pair', JOBS, this.#keyOf(id), record ? JSON.stringify(record) : null])
+  }
+
+  #keyOf(id: string): string {
+    return `${this.#init.name}\n${id}`
   }
 
   #index(id: string, record: JobRecord): void {

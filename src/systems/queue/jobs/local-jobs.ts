@@ -42,11 +42,14 @@ export class LocalJobs implements JobStore {
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
   }
 
-  /** Resolves once what it reports is stored: nobody acts on an outcome that a crash could undo. */
+  /** Resolves once what it reports is stored, and rejects while that fails: callers must not act on an outcome that a crash could undo. */
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     this.#endLost(ids)
     const reports = ids.map((id) => this.#report(id))
     await this.#state.journal?.flushed()
+    // A queued job is safe without its record, because its message is stored.
+    for (const { job_id: id } of reports)
+      if (!this.#records.queued.has(id)) this.#records.checkSaved(id)
     return reports
   }
 
@@ -87,13 +90,20 @@ export class LocalJobs implements JobStore {
 
   async block(id: string, job: BlockedJob): Promise<string | undefined> {
     const records = this.#records
-    if (records.get(id) === undefined) {
-      const problem = this.#state.blockProblem(records.blocked.size, job)
-      if (problem !== undefined) return problem
-      const blocked = { ...job, payload: copiedText(job.payload) }
-      records.set(id, { state: 'blocked', sinceMs: records.nowMs(), blocked })
+    if (records.get(id) !== undefined) {
+      await this.reports([id])
+      return undefined
     }
-    await this.#state.journal?.written()
+    const problem = this.#state.blockProblem(records.blocked.size, job)
+    if (problem !== undefined) return problem
+    const blocked = { ...job, payload: copiedText(job.payload) }
+    records.set(id, { state: 'blocked', sinceMs: records.nowMs(), blocked })
+    try {
+      await this.#state.journal?.written()
+    } catch (error) {
+      records.discardBlocked(id)
+      throw error
+    }
     return undefined
   }
 

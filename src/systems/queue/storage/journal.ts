@@ -8,6 +8,7 @@ import type { QueueChange, Storage } from '../../../storage/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
 import { type DeadLetter, errorLine } from '../../../wire/index.ts'
 import type { StoredMessage } from '../core/stored-message.ts'
+import { UnsavedPairs } from './unsaved-pairs.ts'
 
 /** That a message was delivered matters if its consumer brings the node down; most are acknowledged before it is worth writing. */
 const DELIVERY_MS = 5
@@ -31,6 +32,7 @@ export class Journal {
   readonly #warnings: ReturnType<typeof logOncePer>
   /** Recorded, and not written yet. */
   #changes: QueueChange[] = []
+  readonly #pairs = new UnsavedPairs()
   /** Resolves when these changes are written. */
   #writing: Promise<void> | undefined
   /** Resolves when the changes that were passed to the store last are written. */
@@ -52,6 +54,7 @@ export class Journal {
 
   record(change: QueueChange): void {
     this.#changes.push(change)
+    this.#pairs.recorded(change)
     void this.writtenSoon()
   }
 
@@ -91,12 +94,19 @@ export class Journal {
     await Promise.allSettled([this.#passed, this.#writing && this.written()])
   }
 
+  /** @throws StorageError: the latest change of this pair could not be written yet */
+  checkSaved(namespace: string, key: string): void {
+    const failure = this.#pairs.failureOf(namespace, key)
+    if (failure !== undefined) throw failure
+  }
+
   /** As {@link written}, blocking the process. @throws StorageError */
   writeNow(): void {
     const batch = this.#changes
     this.#changes = []
     try {
       if (batch.length > 0) this.#storage.now.queues.change(this.#queue, batch)
+      this.#pairs.written(batch)
     } catch (error) {
       // They are written the next time.
       this.#changes = [...batch, ...this.#changes]
@@ -119,6 +129,7 @@ export class Journal {
     if (batch.length === 0) return
     try {
       await this.#storage.queues.change(this.#queue, batch, mayWait)
+      this.#pairs.written(batch)
     } catch (error) {
       await this.#writeSingly(batch, error)
     }
@@ -126,12 +137,15 @@ export class Journal {
 
   /** One change that fails must not undo the others. */
   async #writeSingly(batch: readonly QueueChange[], cause: unknown): Promise<void> {
+    const current = batch.filter((change) => !this.#pairs.isSuperseded(change))
     const outcomes = await Promise.allSettled(
-      batch.map((change) => this.#storage.queues.change(this.#queue, [change])),
+      current.map((change) => this.#storage.queues.change(this.#queue, [change])),
     )
-    const failed = batch.filter((_, index) => outcomes[index]?.status === 'rejected')
-    if (failed.length === 0) return
-    if (!this.#isClosed) {
+    const failed = current.filter((_, index) => outcomes[index]?.status === 'rejected')
+    this.#pairs.written(current.filter((_, index) => outcomes[index]?.status === 'fulfilled'))
+    for (const change of batch) this.#pairs.failed(change, cause)
+    if (failed.length === 0 && !batch.some((change) => this.#pairs.has(change))) return
+    if (failed.length > 0 && !this.#isClosed) {
       this.#warnings.log(this.#queue, (more) =>
         this.#env.log
           .scope('queue')
@@ -140,7 +154,7 @@ export class Journal {
           ),
       )
       this.#env.timers.after(RETRY_MS, () => {
-        this.#changes.unshift(...failed)
+        this.#changes.unshift(...failed.filter((change) => !this.#pairs.isSuperseded(change)))
         void this.writtenSoon()
       })
     }

@@ -1,0 +1,57 @@
+/**
+ * The latest change of each key-value pair that a journal has not written yet. Unlike other changes, those of one pair overwrite each other, so the
+ * retry of a failed write must not follow a newer one.
+ */
+import type { QueueChange } from '../../../storage/index.ts'
+
+interface Unsaved {
+  readonly change: QueueChange
+  /** Why the pair could not be written; undefined: no attempt has failed. */
+  failure: unknown
+}
+
+export class UnsavedPairs {
+  /** By {@link nameOf}. */
+  readonly #pairs = new Map<string, Unsaved>()
+
+  recorded(change: QueueChange): void {
+    if (change[0] !== 'pair') return
+    const name = nameOf(change[1], change[2])
+    this.#pairs.set(name, { change, failure: this.#pairs.get(name)?.failure })
+  }
+
+  written(changes: readonly QueueChange[]): void {
+    if (this.#pairs.size === 0) return
+    for (const change of changes)
+      if (change[0] === 'pair' && !this.isSuperseded(change))
+        this.#pairs.delete(nameOf(change[1], change[2]))
+  }
+
+  failed(change: QueueChange, failure: unknown): void {
+    const unsaved = this.#find(change)
+    if (unsaved !== undefined) unsaved.failure = failure
+  }
+
+  /** Whether a newer change of the same pair was recorded. */
+  isSuperseded(change: QueueChange): boolean {
+    return change[0] === 'pair' && this.#find(change)?.change !== change
+  }
+
+  /** Whether the pair of this change still has to be written. */
+  has(change: QueueChange): boolean {
+    return this.#find(change) !== undefined
+  }
+
+  /** Undefined: the pair is written, or no attempt has failed. */
+  failureOf(namespace: string, key: string): unknown {
+    return this.#pairs.get(nameOf(namespace, key))?.failure
+  }
+
+  #find(change: QueueChange): Unsaved | undefined {
+    return change[0] === 'pair' ? this.#pairs.get(nameOf(change[1], change[2])) : undefined
+  }
+}
+
+function nameOf(namespace: string, key: string): string {
+  return `${namespace}\n${key}`
+}
