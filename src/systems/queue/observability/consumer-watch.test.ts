@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
 import { ownCaller } from '../../../rpc/index.ts'
-import { RawJson } from '../../../wire/index.ts'
+import { type QueueConfig, RawJson } from '../../../wire/index.ts'
 import { QUEUES_PRESETS } from '../core/config.ts'
 import { LocalQueue } from '../core/local-queue.ts'
 import { ConsumerWatch, fullInSeconds } from './consumer-watch.ts'
 
-function setUp() {
+function setUp(more: Partial<QueueConfig> = {}) {
   const env = createVirtualEnv({ seed: 1 })
   const config = { ...QUEUES_PRESETS.standard.queue, max_size: 100, dead_letter_max_receives: 1 }
-  const queue = new LocalQueue({ env, name: 'orders', config })
+  const queue = new LocalQueue({ env, name: 'orders', config: { ...config, ...more } })
   const watch = new ConsumerWatch({
     ...env,
     queues: () => [queue],
@@ -115,6 +115,17 @@ describe('the watch over a queue', () => {
     })
     for (const id of held) queue.acknowledge(id, 'billing')
     expect(watch.of(queue).blocked).toBeUndefined()
+  })
+
+  it.for([
+    ['names', { max_in_flight_per_key: 1 }, ['billing']],
+    ['does not name', { max_deliveries_per_second_per_key: 0.001 }, undefined],
+  ] as const)('%s a slow consumer if %o holds all other messages', async ([, limit, named]) => {
+    const { env, queue, send, take, watch } = setUp(limit)
+    for (let message = 0; message < 3; message++) send()
+    for (const id of await take(3)) void queue.extend(id, 'billing', { seconds: 600 })
+    await env.advance(120_000)
+    expect(watch.of(queue).blocked?.consumers.map(({ consumer }) => consumer)).toEqual(named)
   })
 
   it('knows how long consumers took before, and takes a report of progress for a sign of life', async () => {

@@ -255,8 +255,8 @@ function lookAt(queue: Queue, counts: QueueStatistics, known: WatchedQueue, nowM
   }
   outcomes.longestMs = 0
   const done = doneIn(queue)
-  const isBlocked =
-    !queue.isPaused && inFlight > 0 && waiting > notReadyIn(queue) && done === known.done
+  const isAwaited = waiting > notReadyIn(queue) || isHeldByInFlight(queue)
+  const isBlocked = !queue.isPaused && inFlight > 0 && isAwaited && done === known.done
   if (isBlocked) known.blockedMs ??= known.lookedMs ?? nowMs
   else known.blockedMs = undefined
   known.done = done
@@ -268,6 +268,11 @@ function lookAt(queue: Queue, counts: QueueStatistics, known: WatchedQueue, nowM
 /** Waiting messages that no consumer could get now. */
 function notReadyIn(queue: Queue): number {
   return queue.delayedCount + (queue.heldByKey()?.messages ?? 0)
+}
+
+/** Whether messages wait until a consumer ends another one of their key. */
+function isHeldByInFlight(queue: Queue): boolean {
+  return queue.heldByKey()?.keys.some(({ limit }) => limit === 'max_in_flight_per_key') === true
 }
 
 /** Of a queue that nodes share, this one knows what consumers of the others take, not what they acknowledge. */
