@@ -1,24 +1,30 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import { HandlerTimeoutError } from '../../wire/browser.ts'
+import { HandlerTimeoutError, JOB_HEADER } from '../../wire/browser.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { QueueConsumer } from './consumer.ts'
 
 /** A consumer of batches at a queue that delivers each message once. */
-function start(handle: BatchHandler<number>, options: ConsumeBatchOptions) {
+function start(handle: BatchHandler<number>, options: ConsumeBatchOptions, headers = {}) {
   const env = createVirtualEnv({ seed: 1 })
   const waiting: number[] = []
   const seen = { batches: [] as number[][], acknowledged: [] as string[], failed: [] as unknown[] }
   let arrived = Promise.withResolvers<void>()
+  const cancelled = Promise.withResolvers<string>()
   async function call({ kwargs }: { kwargs: Readonly<Record<string, unknown>> }, fun: string) {
     if (fun === 'queue_nack') seen.failed.push(kwargs.message_id)
     if (fun === 'queue_ack_many')
       seen.acknowledged.push((kwargs.messages as string[][]).map(([id]) => id).join())
+    if (fun === 'queue_job_status') return [{ job_id: await cancelled.promise, state: 'cancelled' }]
     if (fun !== 'queue_receive') return { not_acknowledged: [] }
     if (waiting.length === 0) await arrived.promise
-    return waiting
-      .splice(0, kwargs.max_messages as number)
-      .map((n) => ({ message_id: `${n}`, topic: 't', payload: n, attempt: 1, created_at: 0 }))
+    return waiting.splice(0, kwargs.max_messages as number).map((n) => ({
+      message_id: `${n}`,
+      topic: 't',
+      payload: n,
+      attempt: 1,
+      options: { headers },
+    }))
   }
   const consumer = new BatchConsumer<number>(
     env,
@@ -35,10 +41,18 @@ function start(handle: BatchHandler<number>, options: ConsumeBatchOptions) {
     arrived = Promise.withResolvers()
     await env.advance(0)
   }
-  return { consumer, env, seen, send }
+  return { cancel: cancelled.resolve, consumer, env, seen, send }
 }
 
 describe('a consumer of batches', () => {
+  it('does not run a job that is cancelled before its batch begins', async () => {
+    const { cancel, env, seen, send } = start(() => {}, { waitMs: 10_000 }, { [JOB_HEADER]: '[]' })
+    await send(1)
+    cancel('1')
+    await env.advance(10_000)
+    expect(seen).toEqual({ batches: [], acknowledged: [], failed: [] })
+  })
+
   it('begins a full batch at once, and another one when it has waited for more', async () => {
     const { env, seen, send } = start(() => {}, { size: 3, waitMs: 100 })
     await send(1, 2, 3, 4)

@@ -5,6 +5,7 @@
 import { type Env, type LogScope, withTimeLimit } from '../../base/index.ts'
 import { HandlerTimeoutError, InvalidOptionError } from '../../wire/browser.ts'
 import type { ConsumeOptions, Consumer } from './consumer.ts'
+import { JobMessage } from './job-message.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 
 export interface ConsumeBatchOptions extends Omit<ConsumeOptions, 'concurrency' | 'timeoutMs'> {
@@ -108,9 +109,26 @@ export class BatchConsumer<T> implements Consumer {
 
   #collect(message: QueuedMessage<T>): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#collected.push({ message, resolve, reject })
+      const member = { message, resolve, reject }
+      this.#collected.push(member)
+      if (message instanceof JobMessage)
+        message.signal.addEventListener('abort', () => this.#withdraw(member))
       this.#beginBatches()
     })
+  }
+
+  /** A job was cancelled. It does not run, unless its batch has begun. */
+  #withdraw(member: Member<T>): void {
+    const place = this.#collected.indexOf(member)
+    if (place === -1) return
+    this.#collected.splice(place, 1)
+    member.reject(member.message.signal.reason)
+    if (this.#collected.length === 0) this.#endWait()
+  }
+
+  #endWait(): void {
+    this.#cancelWait?.()
+    this.#cancelWait = undefined
   }
 
   /** The wait counts from when a place is free: else a backlog would be handled in the small batches that a slow start has left. */
@@ -127,8 +145,7 @@ export class BatchConsumer<T> implements Consumer {
 
   /** Never rejects. */
   async #runBatch(): Promise<void> {
-    this.#cancelWait?.()
-    this.#cancelWait = undefined
+    this.#endWait()
     this.#freePlaces--
     const members = this.#collected.splice(0, this.#size)
     const messages = members.map(({ message }) => message)
