@@ -252,6 +252,17 @@ function nodeDetail({ functions, nodes, problems }: ModelFabric, node: NodeRow):
   }
 }
 
+const HOLDS = {
+  held_by_key: {
+    messages: 12,
+    keys: [{ key: 'acme', messages: 12, limit: 'max_in_flight_per_key' }],
+  },
+  blocked_jobs: {
+    count: 1,
+    oldest: [{ job_id: 'digest', waits_for: { queue_name: 'away', job_id: 'report' }, open: 3 }],
+  },
+}
+
 function queueDetail(
   { nodes, problems }: ModelFabric,
   queue: ModelFabric['queues'][number],
@@ -273,6 +284,7 @@ function queueDetail(
           .slice(0, Math.min(6, queue.consumers))
   return {
     ...queue,
+    ...(queue.name === 'mails' && HOLDS),
     consumer_list: members.map(({ name, node_id }, i) => ({
       ...{
         id: `${queue.name}-${i + 1}`,

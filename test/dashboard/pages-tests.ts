@@ -190,7 +190,7 @@ export function testPages(at: Looking): void {
     ])
   })
 
-  it('marks consumers that acknowledge nothing, and says why a queue out of reach has no charts', async () => {
+  it('marks consumers that acknowledge nothing, lists what is held or blocked, and says why a queue out of reach has no charts', async () => {
     const since = Date.now() / 1000 - 600
     const other = await at.model({ nodes: 5, isTroubled: false }, ({ fabric }) => {
       const [queue] = fabric.queues as [QueueRow]
@@ -205,6 +205,8 @@ export function testPages(at: Looking): void {
     const page = await at.window.open(other, `queues/${cluster}/mails`)
     await page.getByRole('img', { name: 'acknowledges nothing' }).first().waitFor()
     expect(await page.getByRole('img', { name: 'here' }).count()).toBe(0)
+    await page.getByRole('row', { name: /^acme max_in_flight_per_key.* 12$/ }).waitFor()
+    await page.getByRole('row', { name: /^digest report of away and 2 more$/ }).waitFor()
     await at.window.follow(other, `queues/${cluster}/away`)
     const reason = page.getByText(/charts of a queue are kept by its node, which does not answer/)
     const holder = other.fabric.nodes.find(({ node_id: id }) => id === nodes[0])?.name ?? ''

@@ -124,6 +124,26 @@ describe('a node that is asked about the fabric', () => {
     ])
   })
 
+  it('shows the blocked jobs of a queue, and what its limits hold', async () => {
+    await shop.node.queues?.durable.create('exports', { max_in_flight_per_key: 1 })
+    const first = await shop.node.submit('exports', 1, { fairKey: 'acme' })
+    await shop.node.send('exports', 2, { fairKey: 'acme' })
+    const { id } = await shop.node.submit('exports', 3, { after: [first] })
+    await shop.node.callWith({ kwargs: { queue_name: 'exports' } }, 'queue_receive')
+    const { queues } = await ask('/catalog?type=queues')
+    const queue = await waitUntil(
+      'the queue is known',
+      async () => (await ask(`/queues/${queues[0].cluster_id}/exports`)).queue,
+    )
+    expect(queue).toMatchObject({
+      held_by_key: { keys: [{ key: 'acme', messages: 1, limit: 'max_in_flight_per_key' }] },
+      blocked_jobs: {
+        count: 1,
+        oldest: [{ job_id: id, waits_for: { job_id: first.id }, open: 1 }],
+      },
+    })
+  })
+
   it('shows the cache of another node, and which node has an entry', async () => {
     const askShop = async (where: string) => (await shop.json(MANAGEMENT_ROOT + where)).body
     await front.node.cache?.put('quotes:eurusd', 1.08)

@@ -456,6 +456,25 @@ export const queueDetail = record({
   ),
   /** The reason is the error that their consumer reported, if it did. */
   dead_letters_by_reason: list(record({ reason: text, count, last_at: time })),
+  /** Waiting messages that a limit holds, and the keys with the most. Absent: the queue has no limits for each key. */
+  held_by_key: optional(
+    record({ messages: count, keys: list(record({ key: text, messages: count, limit: text })) }),
+  ),
+  /** Jobs that wait for other jobs: the oldest, each with the first job that it waits for. Absent: there are none. */
+  blocked_jobs: optional(
+    record({
+      count,
+      oldest: list(
+        record({
+          job_id: text,
+          /** Null: all have completed, and the queue has not accepted the job yet. */
+          waits_for: nullable(record({ queue_name: text, job_id: text })),
+          /** Jobs that have not completed. */
+          open: count,
+        }),
+      ),
+    }),
+  ),
   /** As `queue_info` answers it. */
   config: mapOf(anything),
   commands: list(text),

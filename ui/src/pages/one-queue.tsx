@@ -12,6 +12,7 @@ import { Glyph, MARK_OF } from '../parts/glyph.tsx'
 import { Name, queuePath } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { QueueHolds } from '../parts/queue-holds.tsx'
 import { onWholeQueue, WaitingMessages } from '../parts/queue-messages.tsx'
 import { rangeTitle } from '../range.ts'
 import { capitalized, clock, counted, duration, named, visible, whole } from '../words.ts'
@@ -51,6 +52,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               <DeadLetters queue={queue} />
             </div>
           )}
+          <QueueHolds queue={queue} />
           {queue.status !== 'unavailable' && mayOperate() && <WaitingMessages queue={queue} />}
           {queue.status === 'unavailable' ? (
             <NoCharts nodes={queue.nodes} />

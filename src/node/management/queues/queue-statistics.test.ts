@@ -19,6 +19,7 @@ const fault = (code: 'queue_full' | 'queue_unacknowledged', summary: string) =>
 it.for([
   ['paused', 'drained', 'paused', { isPaused: true }],
   ['idle', 'healthy', 'empty', { waiting: 0, ...unattended }],
+  ['later', 'healthy', 'jobs wait for other jobs', { waiting: 0, blocked: 2, ...unattended }],
   ['later', 'healthy', 'all wait for their time', { delayed: 100, ...unattended }],
   ['stuck', 'drained', 'messages wait for a consumer', unattended],
   ['steady', 'healthy', 'as many come as go', {}],

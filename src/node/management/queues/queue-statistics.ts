@@ -139,6 +139,7 @@ export class QueueNumbers {
       inFlight,
       delayed: queue.delayedCount,
       held: queue.heldByKey()?.messages,
+      blocked: queue.jobs.summary().blocked,
       now,
     })
     const known = this.#verdicts.get(name)
@@ -230,10 +231,25 @@ export class QueueNumbers {
         count,
         last_at: lastAt,
       })),
+      ...holdsOf(queue),
       config: { ...queue.config } as unknown as QueueDetail['config'],
       commands: [commands.queueInfo(queue.name, this.#deps.nodeId), ...next],
     }
   }
+}
+
+/** What keeps messages and jobs from consumers. */
+function holdsOf(queue: Queue): Pick<QueueDetail, 'blocked_jobs' | 'held_by_key'> {
+  const held = queue.heldByKey()
+  const byKey = held === undefined ? {} : { held_by_key: held }
+  const { blocked, waits } = queue.jobs.summary()
+  if (blocked === 0) return byKey
+  const oldest = waits.map(({ job_id, waits_for: open }) => ({
+    job_id,
+    waits_for: open[0] ?? null,
+    open: open.length,
+  }))
+  return { ...byKey, blocked_jobs: { count: blocked, oldest } }
 }
 
 interface QueueState {
@@ -249,6 +265,8 @@ interface QueueState {
   readonly delayed: number
   /** Messages that a limit of their key holds. */
   readonly held?: number | undefined
+  /** Jobs that wait for other jobs. They are not among the waiting messages. */
+  readonly blocked?: number
   readonly now: number
 }
 
@@ -277,6 +295,7 @@ function flowOf(state: QueueState): StateOfQueue {
     status: QueueRow['status'] = 'healthy',
   ) => ({ verdict, status, summary, empty_at: null, full_at: null })
   if (isPaused) return plain('paused', 'paused', 'drained')
+  if (waiting === 0 && (state.blocked ?? 0) > 0) return plain('later', 'jobs wait for other jobs')
   if (waiting === 0) return plain('idle', 'empty')
   if (delayed >= waiting) return plain('later', 'all wait for their time')
   if (delayed + (state.held ?? 0) >= waiting) return plain('later', 'limits for each key hold them')
