@@ -62,3 +62,14 @@ export function queueEnded(queue: string): StorageError {
     `queue ${queue} was deleted: create it again, or send to another one`,
   )
 }
+
+const NOTHING_TO_REPLACE = 'no message waits with this replace_key'
+
+export function nothingToReplace(): StorageError {
+  return new StorageError('storage_missing', NOTHING_TO_REPLACE)
+}
+
+/** Also of an error that comes from another thread. */
+export function isNothingToReplace(error: unknown): boolean {
+  return error instanceof StorageError && error.message === NOTHING_TO_REPLACE
+}

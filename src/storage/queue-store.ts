@@ -72,6 +72,8 @@ export interface Replaceable {
   readonly key: string
   /** What the node calls the message. */
   readonly name: string
+  /** Without a {@link Added.previous} message, the store adds nothing and throws `nothingToReplace()`. */
+  readonly mustReplace?: boolean
 }
 
 export interface Added {

@@ -2,6 +2,7 @@
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { Node, SettingsInput } from '../../src/index.ts'
+import { waitUntil } from '../../src/testing.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -58,6 +59,21 @@ describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
     await transaction.query('COMMIT')
     await using _consumer = bob.consume('of-ada', ({ payload }) => payload)
     expect([await job.result(), (await undone.status()).state]).toEqual([2, 'unknown'])
+  })
+
+  it('are reported after an outage of the database, which explain names meanwhile', async () => {
+    const [ada, bob] = nodes
+    const result = (await ada.submit('of-ada', 5)).result()
+    await server.stop()
+    await waitUntil('it is noticed', () =>
+      ada.explain.queue('of-ada').reason.includes('can not serve it'),
+    )
+    await server.start()
+    await using _consumer = bob.consume('of-ada', ({ payload }) => payload, { onError() {} })
+    expect(await result).toBe(5)
+    await waitUntil('it is over', () =>
+      ada.explain.queue('of-ada').reason.includes('node serves it'),
+    )
   })
 
   it('are released by another node when those that took them have gone, which drops old outcomes', async () => {

@@ -54,6 +54,23 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     expect(await ask('queue_peek')).toMatchObject([{ payload: expect.toBeOneOf([18, 19]) }])
   })
 
+  it('replaces a message of a full queue, and rejects one that replaces none', async () => {
+    const { ask, payloads, send } = await queueAt(nodes(), { max_size: 2 })
+    await send('old', { replaceKey: 'a' })
+    await send('other')
+    // A node that shares the queue counts its messages anew.
+    await ask('queue_info', {}, nodes()[0])
+    const rejected = expect(send('more', { replaceKey: 'b', messageId: 'b' })).rejects.toThrow(
+      /^Queue at maximum capacity/,
+    )
+    await Promise.all([
+      rejected,
+      send('newer', { replaceKey: 'a' }),
+      send('newest', { replaceKey: 'a' }),
+    ])
+    expect(await payloads()).toEqual(['other', 'newest'])
+  })
+
   it('ends a job that is replaced, so that its sender does not wait for ever', async () => {
     const { name, send } = await queueAt(nodes())
     const job = await nodes()[1].submit(name, 'old', { replaceKey: 'a', delaySeconds: 600 })

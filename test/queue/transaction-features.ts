@@ -89,6 +89,27 @@ export function transactionFeatures(nodes: () => readonly [Node, Node], url: () 
     expect(await payloads()).toEqual(['once', 'new'])
   })
 
+  it('lets other messages pass one that waits for the transaction that has sent its id', async () => {
+    const { payloads, send } = await queueAt(nodes())
+    const transaction = await begin()
+    await send('rolled back', { messageId: 'report', transaction })
+    const waiting = send('again', { messageId: 'report' })
+    await Promise.all([send('with an id', { messageId: 'other' }), send('plain')])
+    await transaction.query('ROLLBACK')
+    await waiting
+    expect(await payloads()).toEqual(['with an id', 'plain', 'again'])
+  })
+
+  it('submits no job within a transaction whose id the queue knows', async () => {
+    const { name } = await queueAt(nodes())
+    const [node] = nodes()
+    const job = await node.submit(name, 2, { after: [await node.submit(name, 1)] })
+    const transaction = await begin()
+    await node.submit(name, 3, { messageId: job.id, transaction })
+    await transaction.query('COMMIT')
+    expect((await job.status()).state).toBe('blocked')
+  })
+
   it('needs two grants for the user of the transaction, and names them', async () => {
     const { payloads, send } = await queueAt(nodes())
     const transaction = await begin()

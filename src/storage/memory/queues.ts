@@ -1,4 +1,4 @@
-import { queueEnded } from '../errors.ts'
+import { nothingToReplace, queueEnded } from '../errors.ts'
 import type { KeyValueStore } from '../key-value-store.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
 import type {
@@ -188,6 +188,7 @@ export class MemoryQueues implements QueueStore {
     const id = idAfter(this.#lastId, sentMs)
     this.#lastId = id
     const previous = replaceable && this.#replace(of, replaceable.key)
+    if (previous === undefined && replaceable?.mustReplace === true) throw nothingToReplace()
     of.messages.set(id, { id, rank, body, attempt: 0, dueMs, isTaken: isKept, replaceable })
     for (const one of [fingerprint, repeatKey]) if (one !== undefined) of.fingerprints.push(one)
     return previous === undefined ? { id, isKept } : { id, isKept, previous }

@@ -5,8 +5,8 @@
 import { StorageError } from '../errors.ts'
 
 export interface Gathering<Call, Answer> {
-  /** Does all of them or none. @returns the answers in the order of the calls */
-  run(calls: readonly Call[]): Promise<readonly Answer[]>
+  /** Does all of them or none. @returns the answers in the order of the calls. The next statement does not wait for one that is a promise */
+  run(calls: readonly Call[]): Promise<readonly (Answer | Promise<Answer>)[]>
   /** A statement has as many calls as weigh no more than this together, and one in any case. */
   readonly weightMax: number
   weightOf(call: Call): number
@@ -14,7 +14,7 @@ export interface Gathering<Call, Answer> {
 
 interface Waiting<Call, Answer> {
   readonly call: Call
-  readonly resolve: (answer: Answer) => void
+  readonly resolve: (answer: Answer | Promise<Answer>) => void
   readonly reject: (error: unknown) => void
 }
 

@@ -44,6 +44,8 @@ export interface SharedMessage {
   readonly fairKey?: string | undefined
   /** It takes the place of the messages with this key that wait for their first delivery. */
   readonly replaceKey?: string | undefined
+  /** Its queue is full: it is added only if there is such a message. */
+  readonly mustReplace?: boolean | undefined
   readonly body: string
   readonly delaySeconds: number
   readonly deliveriesMax: number
@@ -63,7 +65,7 @@ export interface SharedAdded {
   readonly isNew: boolean
   /** It was sent before under the same key. */
   readonly isRepeated?: boolean
-  /** Another message has its id, and nothing was added. */
+  /** Nothing was added: another message has its id, or it had to replace a message and found none. */
   readonly isTaken?: boolean
 }
 

@@ -2,12 +2,13 @@
  * The function by which a program adds a message within a transaction of its own. It runs with the rights of its owner, so the user of the program needs no
  * rights on the tables. As everything in key-schema.ts, it stays as it is once it is released.
  */
+import { JOB_BODY_START } from './job-schema.ts'
 import { idsOfKeys, removing } from './keys.ts'
 import { CHANNEL } from './wakes.ts'
 
 /**
  * Takes the id of a queue and a {@link SharedMessage}. Returns null if the database has no such queue, and otherwise the id of the message, with
- * `outcome` `added`, `repeated` (its sender has sent it before), `duplicate` (its content was sent before) or `id_taken`. It raises no error of its own,
+ * `outcome` `added`, `repeated` (its sender has sent it before, or the queue knows the job), `duplicate` (its content was sent before) or `id_taken`. It raises no error of its own,
  * which would end the transaction of the program.
  *
  * Times count from the call, for `now()` is the beginning of the transaction. The server sends the notification when the transaction commits.
@@ -27,6 +28,9 @@ export const SEND_FUNCTION = `
     SELECT number INTO to_queue FROM mpreg.queue WHERE id = queue_id FOR KEY SHARE;
     IF NOT FOUND THEN
       RETURN NULL;
+    END IF;
+    IF starts_with(prepared->>'body', '${JOB_BODY_START}') AND EXISTS (SELECT FROM mpreg.job WHERE queue = to_queue AND name = message_id) THEN
+      RETURN json_build_object('id', message_id, 'outcome', 'repeated');
     END IF;
     FOREACH known IN ARRAY ARRAY['repeatKey', 'fingerprint'] LOOP
       CONTINUE WHEN prepared->known->>'text' IS NULL;

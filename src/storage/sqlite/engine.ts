@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { answerOf, type Call } from '../calls.ts'
 import { networkOf } from '../disk-space.ts'
-import { StorageError } from '../errors.ts'
+import { isNothingToReplace, StorageError } from '../errors.ts'
 import type { NewMessage, QueueChange } from '../queue-store.ts'
 import type { Outcome, StorageRemark, StorageStatus, Stores, Synchronous } from '../storage.ts'
 import { lockDirectory, makeDirectory } from './directory-lock.ts'
@@ -68,6 +68,20 @@ function isNew([, method]: Call): boolean {
   return method === 'add'
 }
 
+function isPlainlyNew(call: Call): boolean {
+  return isNew(call) && (call[3] as NewMessage).replaceable?.mustReplace !== true
+}
+
+/** A message that finds none to replace has written nothing, so the other calls of its transaction go on. */
+function answerWithin(stores: Stores, call: Call): Answer {
+  try {
+    return { value: answerOf(stores, call) }
+  } catch (error) {
+    if (isNothingToReplace(error)) return { error }
+    throw error
+  }
+}
+
 function isLight([, method, , changes]: Call): boolean {
   return (
     LIGHT.has(method) ||
@@ -124,8 +138,9 @@ export function openEngine(options: SqliteOptions) {
       const first = calls[at] as Call
       const [, , queue] = first
       let end = at + 1
-      if (isNew(first)) while (calls[end]?.[2] === queue && isNew(calls[end] as Call)) end++
-      if (end - at === 1) answers.push({ value: answerOf(stores, first) })
+      if (isPlainlyNew(first))
+        while (calls[end]?.[2] === queue && isPlainlyNew(calls[end] as Call)) end++
+      if (end - at === 1) answers.push(answerWithin(stores, first))
       else {
         const messages = calls.slice(at, end).map(([, , , message]) => message as NewMessage)
         for (const value of queues.addAll(queue as string, messages)) answers.push({ value })

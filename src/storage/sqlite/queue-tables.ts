@@ -3,7 +3,7 @@
  * with the store. Most messages are kept by the node that sent them, and cost one insertion and one deletion.
  */
 import type { DatabaseSync } from 'node:sqlite'
-import { queueEnded } from '../errors.ts'
+import { nothingToReplace, queueEnded } from '../errors.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
 import type {
   Added,
@@ -156,7 +156,7 @@ export class SqliteQueueTables implements QueueStore {
     return this.#add(queue, message.body, message)
   }
 
-  /** As {@link QueueStore.add} one after another. */
+  /** As {@link QueueStore.add} one after another, for messages without `mustReplace`. */
   addAll(queue: string, messages: readonly NewMessage[]): Added[] {
     const of = this.#find(queue)
     const ids = messages.map(({ sentMs }) => this.#nextId(sentMs))
@@ -314,6 +314,10 @@ export class SqliteQueueTables implements QueueStore {
 
   #add(queue: string, body: string, message: Omit<NewMessage, 'body'>): Added {
     const of = this.#find(queue)
+    const { replaceable } = message
+    // Before any write, so that the transaction can go on.
+    if (replaceable?.mustReplace && !this.#replaceKeys.hasUndelivered(of.number, replaceable.key))
+      throw nothingToReplace()
     const id = this.#nextId(message.sentMs)
     this.#sql.add.run(id, of.number, message.rank, body)
     this.#addKeys(of, [message])

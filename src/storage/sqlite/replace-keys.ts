@@ -42,6 +42,10 @@ export class ReplaceKeys {
     this.#isUsed = this.#sql.any.get() !== undefined
   }
 
+  hasUndelivered(queue: number, key: string): boolean {
+    return (this.#sql.latest.get(queue, key) as KeyedMessage | undefined)?.attempt === 0
+  }
+
   /** Makes a message the latest of its key. @returns the one that was */
   exchange(queue: number, id: number, { key, name }: Replaceable): KeyedMessage | undefined {
     const before = this.#sql.latest.get(queue, key) as KeyedMessage | undefined

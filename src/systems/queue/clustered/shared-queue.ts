@@ -41,7 +41,7 @@ import type {
   SharedView,
   UnfinishedMessages,
 } from '../core/queue.ts'
-import { type QueueInit, QueueState } from '../core/queue-state.ts'
+import { QUEUE_FULL, type QueueInit, QueueState } from '../core/queue-state.ts'
 import type { ReceiveRequest, Receiver } from '../core/receivers.ts'
 import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { sendResult } from '../core/send-result.ts'
@@ -106,6 +106,8 @@ export class SharedQueue implements Queue {
   #dead = 0
   #progress: readonly QueueProgress[] = []
   #services: readonly SharedService[] = []
+  /** Why these could not be observed again. */
+  #lookFailure: string | undefined
 
   /** Messages that are being asked for. */
   #asked = 0
@@ -168,6 +170,7 @@ export class SharedQueue implements Queue {
     this.shared = {
       id: init.id,
       services: () => this.#services,
+      lookFailure: () => this.#lookFailure,
       refresh: () => this.#refresh(),
       prepare: (...args) => this.#prepare(...args),
     }
@@ -405,6 +408,7 @@ export class SharedQueue implements Queue {
   }
 
   observed(state: SharedQueueState): void {
+    this.#lookFailure = undefined
     this.#waiting = state.waiting
     this.#delayed = state.delayed
     this.#inFlight = state.inFlight
@@ -419,6 +423,10 @@ export class SharedQueue implements Queue {
     void this.#removeOld().catch(() => {})
     if (this.#fairShare?.isLooking === false)
       void this.#fairShare.look(state.waiting - state.delayed)
+  }
+
+  lookFailed(why: string): void {
+    this.#lookFailure = why
   }
 
   /** @param services who got its messages lately */
@@ -452,22 +460,25 @@ export class SharedQueue implements Queue {
     const options = sendOptions(this.name, given, defaults)
     const id = asked ?? env.random.ulid()
     if (this.#state.isClosed) return sendResult(env.clock, id, 'Queue is closed', clusterIds)
-    const problem = this.#state.sendProblem(this.#waiting, { topic, payload, options })
+    const mustReplace = this.#state.mustReplace(this.#waiting, options, guarantee)
+    const problem = this.#state.sendProblem(this.#waiting, { topic, payload, options }, mustReplace)
     if (problem !== undefined) return this.#state.refused(id, problem)
     const message = this.#state.createMessage(id, topic, payload, guarantee, options)
     return guarantee === 'fire_and_forget'
       ? deliverAtOnce(this.#state, message)
-      : this.#storeMessage(message, repeatKey)
+      : this.#storeMessage(message, repeatKey, mustReplace)
   }
 
   async #storeMessage(
     message: QueueMessage,
     repeatKey: string | undefined,
+    mustReplace = false,
   ): Promise<QueueSendResult> {
     const { clusterIds, counts, env, observer } = this.#state
     const { message_id: id, options } = message
     try {
-      const added = await this.#store.add(this.number, this.#rowOf(message, repeatKey))
+      const added = await this.#store.add(this.number, this.#rowOf(message, repeatKey, mustReplace))
+      if (added.isTaken && mustReplace) return this.#state.refused(id, QUEUE_FULL)
       // A message that waits keeps its id; the new one gets another.
       if (added.isTaken)
         return this.#storeMessage({ ...message, message_id: env.random.ulid() }, repeatKey)
@@ -498,6 +509,7 @@ export class SharedQueue implements Queue {
   #rowOf(
     message: QueueMessage,
     repeatKey: string | undefined,
+    mustReplace = false,
   ): Parameters<SharedQueueStore['add']>[1] {
     const { config, defaults } = this.#state
     const { message_id: id, options, payload, topic } = message
@@ -508,6 +520,7 @@ export class SharedQueue implements Queue {
       key: options.order_key ?? null,
       fairKey: this.#fairShare && (options.fair_key ?? NO_KEY),
       replaceKey: options.replace_key,
+      mustReplace,
       body: storedText(message, defaults),
       delaySeconds: options.delay_seconds,
       deliveriesMax: this.#state.deliveriesMax(message),

@@ -248,6 +248,7 @@ class SharedQueues {
       for (const queue of ready) this.#numbered(queue)?.changed()
       await this.#look()
     } catch (error) {
+      for (const queue of this.#queues.values()) queue.lookFailed(errorLine(error))
       this.#warnings.log('', (more) =>
         this.#log.warn(
           `queues can not be looked at, which is tried again: ${errorLine(error)}${more}`,

@@ -3,7 +3,7 @@
  * message first and enqueues it when that is done. Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
  */
 
-import type { Added, Outcome } from '../../../storage/index.ts'
+import { type Added, isNothingToReplace, type Outcome } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   type DeadLetter,
@@ -26,6 +26,7 @@ import { IdempotentSends } from './idempotent-sends.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { PendingMessages } from './pending-messages.ts'
+import { QUEUE_FULL } from './queue-state.ts'
 import { sendResult } from './send-result.ts'
 
 /** A message that the queue accepts, with what the store has to remember of it. */
@@ -242,7 +243,11 @@ export class Enqueuer {
       counts.messages_duplicate++
       return sendResult(env.clock, id, 'Duplicate message within deduplication window', clusterIds)
     }
-    const problem = this.#state.sendProblem(this.waiting, { topic, payload, options })
+    // A store decides when it adds the message.
+    const mustReplace =
+      this.#state.mustReplace(this.waiting, options, guarantee) &&
+      (this.#store !== undefined || this.#replacements.has(options.replace_key as string))
+    const problem = this.#state.sendProblem(this.waiting, { topic, payload, options }, mustReplace)
     if (problem !== undefined) return this.#state.refused(id, problem)
     return {
       message: this.#state.createMessage(id, topic, payload, guarantee, options),
@@ -250,6 +255,7 @@ export class Enqueuer {
         text === undefined ? undefined : { text, forMs: this.#deduplication?.accepted(text) ?? 0 },
       repeatKey,
       replaceKey: options.replace_key,
+      mustReplace,
     }
   }
 
@@ -342,7 +348,8 @@ export class Enqueuer {
 
   #notStored({ fingerprint, message }: Accepted, error: unknown): QueueSendResult {
     if (fingerprint !== undefined) this.#deduplication?.refused(fingerprint.text)
-    return this.#state.refused(message.message_id, errorLine(error))
+    const problem = isNothingToReplace(error) ? QUEUE_FULL : errorLine(error)
+    return this.#state.refused(message.message_id, problem)
   }
 
   /** No message is before it, and nothing has to be remembered of it when it has been consumed. */

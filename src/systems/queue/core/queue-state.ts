@@ -44,6 +44,8 @@ export interface QueueInit {
   readonly observer?: QueueObserver | undefined
 }
 
+export const QUEUE_FULL = 'Queue at maximum capacity'
+
 export class QueueState {
   readonly name: string
   readonly config: QueueConfig
@@ -97,9 +99,26 @@ export class QueueState {
     return this.config.dead_letter_max_receives ?? options.max_retries + 1
   }
 
-  /** Why a message is not accepted; undefined: it is. @param waiting messages in the queue */
-  sendProblem(waiting: number, message: Sized): string | undefined {
-    if (waiting >= this.config.max_size) return 'Queue at maximum capacity'
+  /** Whether the queue is full, and takes this message only in the place of another. @param waiting messages in the queue */
+  mustReplace(
+    waiting: number,
+    options: ConcreteQueueOptions,
+    guarantee: QueueMessageGuarantee,
+  ): boolean {
+    return (
+      options.replace_key !== undefined &&
+      waiting >= this.config.max_size &&
+      guarantee !== 'fire_and_forget'
+    )
+  }
+
+  /**
+   * Why a message is not accepted; undefined: it is.
+   * @param waiting messages in the queue
+   * @param mustReplace the message needs no room: the caller rejects it unless it replaces another
+   */
+  sendProblem(waiting: number, message: Sized, mustReplace = false): string | undefined {
+    if (waiting >= this.config.max_size && !mustReplace) return QUEUE_FULL
     if (message.options.fair_key !== undefined && !isFair(this.config))
       return unfairProblem(this.name)
     return exceeds(message, this.messageBytesMax)

@@ -30,6 +30,8 @@ export interface SharedView {
   readonly id: string
   /** Consumers that got messages within the last hour or have some now. At most a few seconds old. */
   services(): readonly QueueService[]
+  /** Why the counts are old; undefined: the latest look at the database has succeeded. */
+  lookFailure(): string | undefined
   /** Brings counts and notes up to date, which are half a second old otherwise. @throws StorageError (by way of the promise) */
   refresh(): Promise<void>
   /** Checks a message as a send does, and stores nothing: a program inserts it within a transaction of its own. @throws QueueOptionError */

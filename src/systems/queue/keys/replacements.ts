@@ -30,6 +30,12 @@ export class Replacements {
     this.#contents = contents
   }
 
+  /** Whether a queue that is in memory only has a message that one with this key would replace. */
+  has(key: string): boolean {
+    const latest = this.#latest.get(key)
+    return latest !== undefined && this.#replaceable(latest) !== undefined
+  }
+
   /** A queue that is in memory only has enqueued a message with a key. */
   enqueued(key: string, { message_id: messageId }: QueueMessage): void {
     const { messages } = this.#state

@@ -131,13 +131,20 @@ function localOutcome(own: Queue, faults: readonly QueueFault[], nodeId: string)
     dead_letters: dead,
   } = own.statistics()
   const trouble = faults[0] === undefined ? '' : `; ${faults[0].summary}`
-  const place = own.shared === undefined ? 'on this node' : 'in PostgreSQL, and this node serves it'
   const info = commands.queueInfo(own.name, nodeId)
   return {
     verdict: 'local',
-    reason: `it is ${place}${own.isPaused ? ', paused' : ''}: ${waiting} messages wait${heldText(own)}, ${inFlight} are in flight, ${dead} are dead${deathsText(own)}${blockedText(own)}${trouble}`,
+    reason: `it is ${placeText(own)}${own.isPaused ? ', paused' : ''}: ${waiting} messages wait${heldText(own)}, ${inFlight} are in flight, ${dead} are dead${deathsText(own)}${blockedText(own)}${trouble}`,
     next: dead > 0 ? [info, commands.queueDeadLetters(own.name, nodeId)] : [info],
   }
+}
+
+function placeText({ shared }: Queue): string {
+  if (shared === undefined) return 'on this node'
+  const failure = shared.lookFailure()
+  return failure === undefined
+    ? 'in PostgreSQL, and this node serves it'
+    : `in PostgreSQL, and this node can not serve it (${failure}); when last seen`
 }
 
 /** Undefined: no other node has the queue, as far as it is announced. */

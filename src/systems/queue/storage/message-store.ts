@@ -28,6 +28,8 @@ export interface DuplicateKeys {
   readonly repeatKey?: string | undefined
   /** It takes the place of the message with this key. */
   readonly replaceKey?: string | undefined
+  /** The queue is full: the message is stored only if there is one with its key. */
+  readonly mustReplace?: boolean
 }
 
 const NO_KEYS: DuplicateKeys = {}
@@ -235,7 +237,7 @@ export class MessageStore {
     message: QueueMessage,
     delaySeconds: number,
     characters: number,
-    { fingerprint, repeatKey, replaceKey }: DuplicateKeys,
+    { fingerprint, mustReplace = false, repeatKey, replaceKey }: DuplicateKeys,
     isDelivered: boolean,
   ): Omit<NewMessage, 'body'> {
     const sentMs = this.#nowMs()
@@ -254,7 +256,9 @@ export class MessageStore {
       repeatKey:
         repeatKey === undefined ? undefined : known(KEY_PREFIX + repeatKey, REPEAT_WINDOW_MS),
       replaceable:
-        replaceKey === undefined ? undefined : { key: replaceKey, name: message.message_id },
+        replaceKey === undefined
+          ? undefined
+          : { key: replaceKey, name: message.message_id, mustReplace },
     }
   }
 
