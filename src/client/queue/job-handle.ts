@@ -119,19 +119,19 @@ class JobHandle<R> implements Job<R> {
     /** Only the latest report counts: it has the latest texts. */
     let latest: JobReport<unknown> | undefined
     let failure: { readonly error: unknown } | undefined
-    let news = Promise.withResolvers<void>()
+    let changed = Promise.withResolvers<void>()
     const onReport = (report: JobReport<unknown>): void => {
       latest = report
-      news.resolve()
+      changed.resolve()
     }
     const stop = this.#follow(true, onReport, (error) => {
       failure = { error }
-      news.resolve()
+      changed.resolve()
     })
     try {
       for (let seen = 0; ; ) {
-        await unlessAborted(news.promise, options.signal)
-        news = Promise.withResolvers()
+        await unlessAborted(changed.promise, options.signal)
+        changed = Promise.withResolvers()
         if (failure !== undefined) throw failure.error
         const { progress, progress_count: count, state } = latest as JobReport<unknown>
         // The count begins again when the node of the queue restarts.

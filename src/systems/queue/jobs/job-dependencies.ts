@@ -44,7 +44,7 @@ interface Followed {
   /** Why the job fails. */
   failure: string | undefined
   /** Wakes {@link JobDependencies.#advance}. */
-  onNews: () => void
+  wake: () => void
 }
 
 interface Dependency extends JobReference {
@@ -105,7 +105,7 @@ export class JobDependencies {
       open: new Set(),
       unsaved: {},
       failure: undefined,
-      onNews() {},
+      wake() {},
     }
     jobs.set(id, job)
     void this.#follow(job)
@@ -117,7 +117,7 @@ export class JobDependencies {
     this.#followed.get(queue)?.delete(id)
     job.stopped.abort()
     for (const dependency of job.open) this.#close(dependency)
-    job.onNews()
+    job.wake()
   }
 
   /** Never rejects. */
@@ -149,12 +149,12 @@ export class JobDependencies {
       if (Object.keys(results).length === stored.after.length)
         return this.#release(job, { ...stored, results })
       if (job.open.size === 0) this.#open(job, { ...stored, results })
-      const news = Promise.withResolvers<void>()
-      job.onNews = news.resolve
+      const woken = Promise.withResolvers<void>()
+      job.wake = woken.resolve
       const saved = Object.keys(unsaved)
       if (saved.length > 0) await queue.jobs.saveResults(id, { ...unsaved })
       for (const place of saved) delete unsaved[Number(place)]
-      await news.promise
+      await woken.promise
     }
   }
 
@@ -168,7 +168,7 @@ export class JobDependencies {
     const { error_message: refusal, message_id: sentId } = sent
     if (refusal === null && sentId === id) return queue.jobs.released(id)
     if (refusal !== null && !LASTING_REFUSAL.test(refusal)) throw new Error(refusal)
-    // The queue has given the message another id, by which nobody knows the job.
+    // The queue has given the message another id, which no handle of the job has.
     if (refusal === null) await queue.jobs.cancel(sentId, 'its id was taken')
     const why = refusal ?? 'another message has its id'
     await queue.jobs.failBlocked(id, `its queue did not take it: ${why}`)
@@ -238,7 +238,7 @@ export class JobDependencies {
     this.#close(dependency)
     if (report.result !== null) job.unsaved[place] = report.result.text
     else job.failure ??= dependencyFailure(dependency, report)
-    job.onNews()
+    job.wake()
   }
 }
 

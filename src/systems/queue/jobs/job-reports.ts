@@ -1,4 +1,4 @@
-/** Answers the question how the jobs of one queue of this node stand: at once, or as soon as there is news. */
+/** Answers the question how the jobs of one queue of this node stand: at once, or as soon as one changes. */
 import type { Env } from '../../../base/index.ts'
 import { encodeJson, isOpenJob, type JobReport } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
@@ -37,7 +37,7 @@ export class JobReports {
     const reports =
       request.waitMs === 0
         ? await this.now(queue, request.ids)
-        : await this.#awaitNews(queue, request, signal)
+        : await this.#awaitChange(queue, request, signal)
     return fitting(reports, request.bytesMax)
   }
 
@@ -52,7 +52,7 @@ export class JobReports {
     )
   }
 
-  async #awaitNews(
+  async #awaitChange(
     queue: Queue,
     request: StatusRequest,
     signal: AbortSignal,
@@ -73,8 +73,8 @@ export class JobReports {
         const isGone = this.#queues.get(queue.name) !== queue
         if (isGone && (this.isStopping || queue.moves?.isLeaving === true)) break
         if (isGone) return reports.map(withoutQueue)
-        const news = reports.filter((report) => isNews(report, request))
-        if (news.length > 0 || isOver) return news
+        const awaited = reports.filter((report) => endsWait(report, request))
+        if (awaited.length > 0 || isOver) return awaited
         await changed.promise
       }
       return []
@@ -87,7 +87,10 @@ export class JobReports {
 }
 
 /** Whether a report ends the wait of a request. */
-export function isNews({ job_id: id, state, version }: JobReport, request: StatusRequest): boolean {
+export function endsWait(
+  { job_id: id, state, version }: JobReport,
+  request: StatusRequest,
+): boolean {
   const { versions } = request
   return !isOpenJob(state) || (Object.hasOwn(versions, id) && versions[id] !== version)
 }
@@ -103,7 +106,7 @@ export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
   return end === -1 ? reports : reports.slice(0, Math.max(1, end))
 }
 
-/** The report of a job whose queue was deleted while somebody waited for it. */
+/** The report of a job whose queue was deleted while a caller waited for it. */
 function withoutQueue(report: JobReport): JobReport {
   if (report.state !== 'unknown' && !isOpenJob(report.state)) return report
   return jobReport(report.job_id, 'removed', { error: 'its queue was deleted' })

@@ -19,22 +19,22 @@ import type { Queue } from '../core/queue.ts'
 import { type QueueAccess, QueueUnreachableError } from '../functions/queue-access.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import { queueOf } from '../remote/listing.ts'
-import { fitting, isNews, type JobReports, type StatusRequest } from './job-reports.ts'
+import { endsWait, fitting, type JobReports, type StatusRequest } from './job-reports.ts'
 
 const STATUS = 'queue_job_status'
 /** For one of several nodes to say whether it has a job. It may have failed without this node knowing yet. */
 const FIND_MS = 5_000
-/** How much a report tells. During a merge, a queue reports jobs that it does not know as waiting. */
+/** Of several reports on a job, the highest counts. During a merge, a queue reports jobs that it does not know as waiting. */
 const WEIGHTS = { none: 0, unknown: 1, waiting: 2, open: 3, ended: 4 }
 
 /** A queue of this node, or of another one. */
 export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
 
 interface Found {
-  /** By id: the most telling report of each job. */
+  /** By id: the report of each job with the highest weight. */
   readonly jobs: ReadonlyMap<string, { readonly holder: Holder; readonly report: JobReport }>
   /** Why a holder has not answered; undefined: all have. */
-  readonly doubt: unknown
+  readonly failure: unknown
 }
 
 export class JobSearch {
@@ -71,10 +71,10 @@ export class JobSearch {
     const holders = await this.#holders(name, isLocal, call)
     if (holders.length === 1) return holders[0] as Holder
     const request = { ids: [id], waitMs: 0, versions: {}, bytesMax: 1 }
-    const { doubt, jobs } = await this.#find(holders, call, request, WEIGHTS.open)
+    const { failure, jobs } = await this.#find(holders, call, request, WEIGHTS.open)
     const found = jobs.get(id)
-    if (found === undefined || (found.report.state === 'unknown' && doubt !== undefined))
-      throw doubt
+    if (found === undefined || (found.report.state === 'unknown' && failure !== undefined))
+      throw failure
     return found.holder
   }
 
@@ -113,14 +113,14 @@ export class JobSearch {
     request: StatusRequest,
   ): Promise<JobReport[]> {
     if (holders.length === 1) return this.#ask(holders[0] as Holder, call, request)
-    const { doubt, jobs } = await this.#find(holders, call, request, WEIGHTS.waiting)
+    const { failure, jobs } = await this.#find(holders, call, request, WEIGHTS.waiting)
     const all = [...jobs.values()]
-    const sure = all.filter(({ report }) => doubt === undefined || report.state !== 'unknown')
-    if (sure.length < (request.waitMs === 0 ? all.length : 1)) throw doubt
-    const reports = sure.map(({ report }) => report)
-    const news = request.waitMs === 0 ? reports : reports.filter((one) => isNews(one, request))
-    if (news.length > 0) return fitting(news, request.bytesMax)
-    const waits = Map.groupBy(sure, ({ holder }) => holder)
+    const certain = all.filter(({ report }) => failure === undefined || report.state !== 'unknown')
+    if (certain.length < (request.waitMs === 0 ? all.length : 1)) throw failure
+    const reports = certain.map(({ report }) => report)
+    const awaited = request.waitMs === 0 ? reports : reports.filter((one) => endsWait(one, request))
+    if (awaited.length > 0) return fitting(awaited, request.bytesMax)
+    const waits = Map.groupBy(certain, ({ holder }) => holder)
     const over = new AbortController()
     const each = this.#subcall(call, AbortSignal.any([call.signal, over.signal]))
     try {
@@ -160,7 +160,7 @@ export class JobSearch {
     // An answer that was too long has left out the last ones.
     for (const id of request.ids.slice(answeredByAll))
       if (jobs.get(id)?.report.state === 'unknown') jobs.delete(id)
-    return { jobs, doubt: failures.find(mayHideJobs) }
+    return { jobs, failure: failures.find(mayHideJobs) }
   }
 
   async #ask(holder: Holder, call: Call, request: StatusRequest): Promise<JobReport[]> {

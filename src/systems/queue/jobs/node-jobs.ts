@@ -131,9 +131,9 @@ export class NodeJobs {
     try {
       const reports = await this.#ask(name, call, ids, waitMs)
       if (this.#env.clock.monotonic() - this.#startedMs >= JOINING_MS) return reports
-      const sure = reports.filter(({ state }) => state !== 'unknown')
-      if (sure.length === 0 && reports.length > 0) throw new Error('the node is still joining')
-      return sure
+      const certain = reports.filter(({ state }) => state !== 'unknown')
+      if (certain.length === 0 && reports.length > 0) throw new Error('the node is still joining')
+      return certain
     } finally {
       this.#calls.delete(controller)
     }

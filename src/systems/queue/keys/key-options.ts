@@ -32,7 +32,7 @@ export function unfairProblem(queue: string): string {
   return `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`
 }
 
-/** For a recurring message, whose refusal nobody would hear later. @throws QueueOptionError */
+/** For a recurring message, which has no sender to reject later. @throws QueueOptionError */
 export function checkFairKey(queue: string, config: QueueConfig, options: QueueSendOptions): void {
   const { fair_key: key = null } = options
   if (key === null || isFair(config)) return
