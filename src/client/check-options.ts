@@ -194,13 +194,11 @@ export function checkOptions(where: keyof typeof RULES, given: object): void {
 
 /**
  * The options that the arguments of `connect` stand for.
- * @param second other clients take their options there, so ignoring an object would drop a token or TLS settings
- * @throws InvalidOptionError
+ * @param second JavaScript programs pass options there, as to other clients. To ignore them would drop a token or TLS settings
  */
 export function connectOptions(target: string | ClientOptions, second: unknown): ClientOptions {
-  if (is.object.holds(second))
-    throw new InvalidOptionError('connect takes one argument: write connect({ url, ...options })')
-  return typeof target === 'string' ? { url: target } : target
+  const options = typeof target === 'string' ? { url: target } : target
+  return is.object.holds(second) ? Object.assign({}, second, options) : options
 }
 
 /** @param what names the argument: "the name of a function". @throws InvalidOptionError */

@@ -236,10 +236,10 @@ describe('failures', () => {
     await expect(connect('gopher://x')).rejects.toThrow('Unsupported transport protocol: gopher')
   })
 
-  it('of options beside the URL show where they belong', async () => {
+  it('of options beside the URL are found like those of others', async () => {
     for (const dial of [connect, connectInBrowser]) {
-      const connecting = Reflect.apply(dial, undefined, ['gopher://x', { authToken: 'T' }])
-      await expect(connecting).rejects.toThrow('write connect({ url, ...options })')
+      const connecting = Reflect.apply(dial, undefined, ['gopher://x', { timeoutMs: -1 }])
+      await expect(connecting).rejects.toThrow('timeoutMs')
       // `map` passes an index as the second argument.
       await expect(['gopher://x'].map(dial)[0]).rejects.toThrow('Unsupported transport protocol')
     }

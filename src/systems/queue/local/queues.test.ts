@@ -23,6 +23,20 @@ function setUp(config: QueuesConfig = QUEUES_PRESETS.reliable) {
 }
 
 describe('the queues of a node', () => {
+  it('log the messages that are lost when they close', () => {
+    const { env, exchange } = setUp()
+    const lines: string[] = []
+    const scope = { ...env.log, warn: (line: string) => void lines.push(line) }
+    const log = { ...env.log, scope: () => scope }
+    const queues = createQueues({ env: { ...env, log }, exchange }, QUEUES_PRESETS.standard)
+    queues.create('empty')
+    queues.send('mails', 'mail', 1)
+
+    queues.close()
+
+    expect(lines).toEqual([expect.stringContaining('name=mails messages_lost=1')])
+  })
+
   it('are made only when asked with the reliable preset, and by the first message with the others', () => {
     const reliable = setUp().queues
     expect(reliable.send('x', 't', 1)).toMatchObject({

@@ -282,11 +282,19 @@ export class LocalQueues {
   }
 
   close(): void {
+    if (this.#isClosed) return
     this.#isClosed = true
     this.#routes.close()
     this.#schedules.close()
     this.#storeClock?.close()
-    for (const queue of [...this.#queues.values(), ...this.#released.values()]) queue.close()
+    for (const queue of [...this.#queues.values(), ...this.#released.values()]) {
+      const { unsaved } = queue.unfinished
+      queue.close()
+      if (unsaved === 0) continue
+      this.#log.warn(
+        `queue ended name=${queue.name} messages_lost=${unsaved}: it was in memory only; persistence_config keeps messages over a restart`,
+      )
+    }
   }
 
   // --- find and send ---
