@@ -14,7 +14,6 @@ import {
   TransientMap,
 } from '../base/index.ts'
 import {
-  CLOSE_GOING_AWAY,
   CLOSE_POLICY_VIOLATION,
   CLOSE_TOO_BIG,
   type CloseInfo,
@@ -23,8 +22,6 @@ import {
   type DialOptions,
   MessageTooLargeError,
   Reconnector,
-  SHUTDOWN_REASON,
-  TOO_LATE_REASON,
 } from '../transport/browser.ts'
 import {
   type CommandInit,
@@ -64,8 +61,13 @@ import {
 } from './errors.ts'
 import { createFollowed, type Followed, type PartReceiver } from './followed-requests.ts'
 import { type MessageHeaders, presentHeaders } from './headers.ts'
-import { MachineSession, type Repetition, repetitionOf, repetitions } from './machine-session.ts'
-import type { CacheKind, Kind, Pending } from './pending-request.ts'
+import {
+  MACHINE_REDIAL_MS,
+  MachineSession,
+  type Repetition,
+  withRepetition,
+} from './machine-session.ts'
+import { type CacheKind, type Kind, mayHaveRun, type Pending } from './pending-request.ts'
 import { NodeSubscriptions, type SubscriptionLink } from './topics/node-subscriptions.ts'
 import type { Subscription, SubscriptionRecord } from './topics/subscription.ts'
 import {
@@ -91,20 +93,6 @@ const HEARTBEAT_CHECK_MS = 10_000
  */
 const SILENT_CHECKS_MAX = 7
 const HEARTBEAT_PREFIX = 'heartbeat-'
-/** Before the next dial to a machine. Its supervisor needs a moment to notice a dead process, and passes connections to it until then. */
-const MACHINE_REDIAL_MS = 50
-/** Failed dials after which calls that wait to be repeated fail. */
-const REPEAT_DIALS_MAX = 2
-const CALLS: ReadonlySet<Kind> = new Set<Kind>(['value', 'raw', 'traced', 'results', 'full'])
-
-/** Whether a request without an answer may have been carried out. A stopping node answers every call it has begun before it closes its connections. */
-function mayHaveRun({ kind, receipt }: Pending, closed: CloseInfo | undefined): boolean {
-  if (receipt?.isRepeated === true) return true
-  const isStopping =
-    closed?.code === CLOSE_GOING_AWAY &&
-    (closed.reason === SHUTDOWN_REASON || closed.reason === TOO_LATE_REASON)
-  return !isStopping || !CALLS.has(kind)
-}
 
 /** What identifies a message, wherever and however often it is published. */
 export interface MessageIdentity {
@@ -249,7 +237,7 @@ export class NodeClient extends ClientBase {
     this.#machine?.greet()
     // Subscriptions come first: messages that the waiting requests cause must not be missed.
     this.#subscriptions.connected()
-    this.#repeatInterrupted()
+    this.#machine?.repeatInterrupted()
     for (const pending of waiting) if (!pending.sent) this.#transmit(pending)
     this.#become('connected')
     this.#opening?.resolve()
@@ -264,7 +252,7 @@ export class NodeClient extends ClientBase {
   /** An attempt failed, or the connection ended. */
   #waiting(error: Error, closed: CloseInfo | undefined): void {
     this.#lastFailure = error
-    if (closed === undefined) this.#giveUpInterrupted(error)
+    if (closed === undefined) this.#machine?.dialFailed(error)
     if (this.#log.debugOn)
       this.#log.debug(`not connected url=${this.#options.url}: ${error.message}`)
     if (this.#opening !== undefined) {
@@ -346,13 +334,10 @@ export class NodeClient extends ClientBase {
     if (info.code === CLOSE_POLICY_VIOLATION)
       this.#log.warn(`${this.#options.url} closed the connection: ${info.reason}`)
     const tooLarge = this.#tooLarge(info)
-    const isAtMachine =
-      this.#machine?.isWelcomed === true &&
-      info.code !== CLOSE_POLICY_VIOLATION &&
-      info.code !== CLOSE_TOO_BIG
+    const machine = this.#machine?.outlives(info) ? this.#machine : undefined
     for (const pending of this.#pending.values()) {
       if (!pending.sent && pending.kind !== 'upkeep') continue
-      if (isAtMachine && this.#keepForNextProcess(pending, info)) continue
+      if (machine?.keep(pending, info)) continue
       this.#unregister(pending)
       if (pending === tooLarge?.pending) {
         pending.reject(tooLarge.error)
@@ -360,7 +345,7 @@ export class NodeClient extends ClientBase {
       }
       pending.reject(this.#lostError(cause, mayHaveRun(pending, info)))
     }
-    if (isAtMachine) this.#reconnector.retryAfter(MACHINE_REDIAL_MS)
+    if (machine !== undefined) this.#reconnector.retryAfter(MACHINE_REDIAL_MS)
   }
 
   #lostError(cause: Error, mayHaveRun: boolean): ConnectionLostError {
@@ -368,45 +353,17 @@ export class NodeClient extends ClientBase {
     return new ConnectionLostError(message, { cause, mayHaveRun })
   }
 
-  /** Keeps a call for the next process of the machine. False: it can not be sent again. */
-  #keepForNextProcess(pending: Pending, info: CloseInfo): boolean {
-    if (pending.receipt === undefined) return false
-    if (!mayHaveRun(pending, info)) {
-      pending.text = pending.receipt.text
-      pending.sent = false
-      pending.receipt = undefined
-      return true
-    }
-    if (repetitionOf(pending) === undefined) return false
-    this.#machine?.interrupted.push(pending)
-    return true
-  }
-
-  /** The calls that wait to be repeated, and have neither timed out nor been aborted. */
-  #takeInterrupted(): readonly Pending[] {
-    const taken = this.#machine?.interrupted.splice(0) ?? []
-    return taken.filter((pending) => this.#pending.get(pending.u) === pending)
-  }
-
-  #repeatInterrupted(): void {
-    for (const pending of this.#takeInterrupted()) {
-      const { frame } = repetitionOf(pending) as Repetition
-      if (pending.receipt !== undefined) pending.receipt.isRepeated = true
-      try {
-        this.#sendQuietly(frame)
-      } catch (error) {
+  /** Called for the first answer that shows the node to be a process of a machine. */
+  #startMachineSession(): void {
+    this.#machine = new MachineSession({
+      send: (text) => this.#sendQuietly(text),
+      isPending: (pending) => this.#pending.get(pending.u) === pending,
+      fail: (pending, cause) => {
         this.#unregister(pending)
-        pending.reject(this.#lostError(error as Error, true))
-      }
-    }
-  }
-
-  #giveUpInterrupted(cause: Error): void {
-    if (this.#machine === undefined || ++this.#machine.failedDials < REPEAT_DIALS_MAX) return
-    for (const pending of this.#takeInterrupted()) {
-      this.#unregister(pending)
-      pending.reject(this.#lostError(cause, true))
-    }
+        pending.reject(this.#lostError(cause, true))
+      },
+    })
+    this.#machine.greet()
   }
 
   /** Sends a call that another client had sent to a process of the same machine. */
@@ -535,10 +492,7 @@ export class NodeClient extends ClientBase {
   #answered(frame: ResponseFrame, text: string): void {
     const id = frame.role === 'pubsub-ack' ? (frame.operation_id ?? frame.u) : frame.u
     const pending = typeof id === 'string' ? this.#pending.get(id) : undefined
-    if (frame.machine === true && this.#machine === undefined) {
-      this.#machine = new MachineSession((sent) => this.#sendQuietly(sent))
-      this.#machine.greet()
-    }
+    if (frame.machine === true && this.#machine === undefined) this.#startMachineSession()
     if (pending === undefined) {
       if (this.#machine?.receive(frame)) return
       if (frame.role === 'rpc-parts' && this.#followed.reported(frame, text.length)) return
@@ -837,15 +791,6 @@ export class NodeClient extends ClientBase {
       reconnects: Math.max(0, this.#connects - 1),
     }
   }
-}
-
-/** An error of its own for a call that another process of its machine can finish. */
-function withRepetition(error: Error, pending: Pending): Error {
-  const repetition = repetitionOf(pending)
-  if (repetition === undefined) return error
-  const own = new ConnectionLostError(error.message, { cause: error.cause })
-  repetitions.set(own, repetition)
-  return own
 }
 
 /** What came while a call could not wait counts, too. */

@@ -1,5 +1,11 @@
 /** A request that waits for its answer. */
 import type { DeadlineHandle } from '../base/index.ts'
+import {
+  CLOSE_GOING_AWAY,
+  type CloseInfo,
+  SHUTDOWN_REASON,
+  TOO_LATE_REASON,
+} from '../transport/browser.ts'
 
 /**
  * How a response is handled. `upkeep` is an acknowledgement of the client's own housekeeping on one connection: it means nothing on the next one,
@@ -44,4 +50,15 @@ interface Receipt {
   readonly text: string
   /** It was sent to a second process, and is not sent again. */
   isRepeated: boolean
+}
+
+const CALLS: ReadonlySet<Kind> = new Set<Kind>(['value', 'raw', 'traced', 'results', 'full'])
+
+/** Whether a request without an answer may have been carried out. A stopping node answers every call it has begun before it closes its connections. */
+export function mayHaveRun({ kind, receipt }: Pending, closed: CloseInfo | undefined): boolean {
+  if (receipt?.isRepeated === true) return true
+  const isStopping =
+    closed?.code === CLOSE_GOING_AWAY &&
+    (closed.reason === SHUTDOWN_REASON || closed.reason === TOO_LATE_REASON)
+  return !isStopping || !CALLS.has(kind)
 }
