@@ -134,6 +134,7 @@ export class CallScheduler {
         this.settle(call, outcome)
       })
     }
+    journal.flush()
     for (const link of links.values()) link.flush()
   }
 

@@ -23,6 +23,7 @@ describe('the journal of calls', () => {
     const stream = journal.openStream('1-a')
     journal.begin(stream, 3)
     journal.handOver(stream, 1, { processId: 2, number: 7 })
+    journal.flush()
     journal.close()
 
     const fateOf = readJournal(files)

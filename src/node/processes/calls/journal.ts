@@ -38,6 +38,8 @@ export class CallJournal {
   readonly #streams = new Set<CallStream>()
   /** Undefined: closed, or given up. */
   #descriptor: number | undefined
+  /** Lines that wait for {@link flush}. */
+  #handovers = ''
   #lines = 0
   #lastIndex = 0
 
@@ -65,9 +67,18 @@ export class CallJournal {
     if (seq > stream.floor) stream.floor = seq
   }
 
+  /** The call must not leave before {@link flush}. */
   handOver(stream: CallStream, seq: number, { number, processId }: Handover): void {
-    this.#append(`${stream.index} ${seq} ${processId} ${number}\n`)
+    this.#handovers += `${stream.index} ${seq} ${processId} ${number}\n`
+    this.#lines++
     if (seq > stream.floor) stream.floor = seq
+  }
+
+  /** Writes the handovers together: a write costs more than all else that the machine adds to a call. */
+  flush(): void {
+    if (this.#handovers === '') return
+    this.#append(this.#handovers)
+    this.#handovers = ''
   }
 
   /** For a process that begins no more calls. */
