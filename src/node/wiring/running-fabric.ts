@@ -99,7 +99,7 @@ export class RunningFabric {
       peers.broadcastStatus()
     })
     this.#requests = new AdmittedRequests(host.executor, clusterId, remote.admission)
-    const joinedSystems = systems.join(this.#fabricHost())
+    const joinedSystems = this.#joinSystems()
     const stopLinks = peers.events.observe(({ node_url: id, type }) =>
       joinedSystems.linked(id, type !== 'connection_lost'),
     )
@@ -146,10 +146,24 @@ export class RunningFabric {
   stop(): void {
     this.stalls.stop()
     this.slowConsumers.stop()
+    for (const stop of this.#stopObserving) stop()
+    this.#stopFabric()
+  }
+
+  /** A system may refuse to join. The constructor then throws, and nobody else could stop what it has begun. */
+  #joinSystems(): JoinedSystems {
+    try {
+      return this.host.systems.join(this.#fabricHost())
+    } catch (error) {
+      this.#stopFabric()
+      throw error
+    }
+  }
+
+  #stopFabric(): void {
     this.removed.stop()
     this.lost.close()
     this.silentLinks.close()
-    for (const stop of this.#stopObserving) stop()
     this.fabric.stop()
     this.remote.close()
   }
