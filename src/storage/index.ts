@@ -67,3 +67,5 @@ export type {
 
 /** What an operator does with a database. Loaded when it is needed, for it brings SQLite into this thread. */
 export const loadMaintenance = () => import('./sqlite/maintenance.ts')
+/** The same for who has a directory open. */
+export const loadDirectoryLock = () => import('./sqlite/directory-lock.ts')

@@ -137,15 +137,17 @@ describe('a killed process', () => {
     await killUnderLoad(machine, client, entry)
 
     await machine.served(5)
-    const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: machine.url })
-    const { nodes } = JSON.parse(stdout) as { nodes: { monitoring_url: string }[] }
-    const texts = await Promise.all(
-      nodes.map(async ({ monitoring_url: url }) =>
-        (await fetch(`${url}/metrics/prometheus`)).text(),
-      ),
-    )
-    expect(texts.join('').match(/^mpreg_machine_restarts_total.* 1$/gm)).toHaveLength(2)
-    expect(texts.join('')).toMatch(/^mpreg_machine_calls_total.*"rescued".* [1-9]\d*$/m)
+    const metrics = async (): Promise<string> => {
+      const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: machine.url })
+      const { nodes } = JSON.parse(stdout) as { nodes: { monitoring_url: string }[] }
+      const answers = nodes.map(({ monitoring_url: url }) => fetch(`${url}/metrics/prometheus`))
+      return (await Promise.all(answers.map(async (answer) => (await answer).text()))).join('')
+    }
+    const restarts = async () =>
+      (await metrics()).match(/(?<=^mpreg_machine_restarts_total.* )\d+$/gm)?.toSorted()
+    // The others learn a moment later where a new process can be asked.
+    await expect.poll(restarts, { interval: 500 }).toEqual(['0', '1', '1'])
+    expect(await metrics()).toMatch(/^mpreg_machine_calls_total.*"rescued".* [1-9]\d*$/m)
   })
 
   it('loses no more for a cluster client', async () => {
@@ -191,7 +193,7 @@ describe('a killed process', () => {
     await expect.poll(secondsUp, { interval: 2_000, timeout: 240_000 }).toBeGreaterThan(30)
     machine.write('broken', 'early')
 
-    process.kill(machine.pids[1] as number, 'SIGKILL')
+    process.kill(machine.pidOf(2), 'SIGKILL')
 
     await machine.logged('starts again in 0.8 s')
     const { stdout } = await mpreg(['doctor'], env)
@@ -200,6 +202,26 @@ describe('a killed process', () => {
     )
     const listed = await mpreg(['node', 'processes'], env)
     expect(listed.stdout).toContain('1 of 2 serve')
+  })
+})
+
+describe('a suspended process', () => {
+  it('is named by the doctor, and does not count as serving until it goes on', async () => {
+    const machine = await new RunningMachine().served(2)
+    const env = { MPREG_URL: machine.firstUrl }
+    const listed = async () => (await mpreg(['node', 'processes'], env)).stdout
+    const second = machine.pidOf(2)
+
+    process.kill(second, 'SIGSTOP')
+
+    await machine.logged(`process 2 does not respond pid=${second}`)
+    await expect.poll(listed).toContain('1 of 2 serve')
+    const { stdout } = await mpreg(['doctor'], env)
+    expect(stdout.replace(/\s+/g, ' ')).toMatch(
+      /Process 2 of the machine .* does not respond|its process is stopped/,
+    )
+    process.kill(second, 'SIGCONT')
+    await expect.poll(listed).toContain('2 of 2 serve')
   })
 })
 
@@ -264,11 +286,27 @@ describe('a reload', () => {
     await machine.logged('reload stopped')
     await machine.logged('the database is away; it starts again in 0.8 s')
     await using client = await connect({ url: machine.firstUrl })
-    expect(await client.call('pid')).toBe(machine.pids[0])
+    expect(await client.call('pid')).toBe(machine.pidOf(1))
   })
 })
 
 describe('the storage of a machine', () => {
+  it('passes to a new process that uses it before the start of its node', async () => {
+    const folder = machineFolder()
+    const persistenceConfig = { mode: 'sqlite', dataDir: join(folder, 'state') } as const
+    const machine = new RunningMachine({ enableDefaultQueue: true, persistenceConfig }, 2, folder)
+    machine.write('early-queue', 'early')
+    await machine.served(2)
+    await using client = await connect({ url: machine.firstUrl })
+    await client.send('early', 'kept')
+
+    machine.command.process.kill('SIGHUP')
+
+    await machine.logged('reload done')
+    await using later = await connect({ url: machine.firstUrl })
+    expect(await later.call('queue_receive', 'early')).toMatchObject([{ payload: 'kept' }])
+  })
+
   it('is that of the single node before it, and is never left behind', async () => {
     const folder = machineFolder()
     const dataDir = join(folder, 'state')

@@ -1,6 +1,6 @@
 /**
  * A program that knows nothing of processes, for `mpreg run`. Its folder has `settings.json`, and gets a line in `ran` for each call of `work`.
- * A file `broken` there makes it fail: before it starts its node, or after.
+ * A file `early-queue` names a queue to create before the start. A file `broken` there makes it fail: before it starts its node, or after.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -34,10 +34,11 @@ node.register(
   },
   { withCall: true },
 )
+if (read('early-queue') !== '') node.queues?.create(read('early-queue'))
 await node.start()
 if (read('broken') === 'late') throw new Error('the database is away')
 if (node.queues !== undefined) {
-  node.queues.create('jobs')
+  await node.queues.durable.create('jobs')
   if (read('cron') !== '') {
     await node.call('queue_schedule', 'jobs', 'tick', read('cron'))
     node.consume('jobs', ({ headers }) => console.log(`due ${headers.due_at}`))

@@ -59,6 +59,13 @@ export class RunningMachine {
     })
   }
 
+  /** Of the first process that had this number. */
+  pidOf(number: number): number {
+    return Number(
+      new RegExp(`process ${number} is ready pid=(\\d+)`).exec(this.command.stderr)?.[1],
+    )
+  }
+
   write(name: string, text: string): void {
     writeFileSync(join(this.folder, name), text)
   }

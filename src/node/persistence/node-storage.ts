@@ -12,14 +12,19 @@ export async function loadStorage({ persistenceConfig }: StorageSettings): Promi
   if (persistenceConfig !== null) loaded ??= await import('./open-storage.ts')
 }
 
-/** @param machine undefined: the real one */
+/**
+ * @param machine undefined: the real one
+ * @param beforeOpen may block until another process has given up the storage
+ */
 export function createNodeStorage(
   settings: StorageSettings,
   machine: Pick<Machine, 'openStorage'> | undefined,
+  beforeOpen: () => void,
 ) {
   let storage: NodeStorage | undefined
 
   function opened(): NodeStorage | undefined {
+    beforeOpen()
     if (machine === undefined) return loaded?.openStorage(settings)
     return settings.persistenceConfig === null ? undefined : machine.openStorage(settings)
   }

@@ -25,6 +25,10 @@ const CASES: Readonly<Record<string, Case>> = {
     second: { state: 'waiting', failuresInRow: 3, lastFailure },
     finds: ['warning process_failing ws://oak:7402'],
   },
+  'a process without heartbeats': {
+    second: { state: 'running', isStuck: true, pid: 77 },
+    finds: ['warning process_stuck ws://oak:7402'],
+  },
   'a reload into a broken program': {
     second: {},
     reloadFailure: lastFailure,

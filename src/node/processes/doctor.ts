@@ -1,4 +1,4 @@
-/** The doctor's rules for machines: a process that keeps failing, and a reload that was given up. */
+/** The doctor's rules for machines: a process that keeps failing or is stuck, and a reload that was given up. */
 import {
   doctorOf,
   type Examination,
@@ -18,6 +18,7 @@ const facts = record({
     record({
       url: text,
       failing: listOf(record({ number, node: text, failures: number, reason: text, at: time })),
+      stuck: listOf(record({ number, node: text, pid: number })),
       reload_failure: orNull(record({ reason: text, at: time })),
     }),
   ),
@@ -38,13 +39,21 @@ export function machineFacts({ report, sharedUrl }: MachineView): MachineFacts {
     .flatMap(({ failuresInRow: failures, lastFailure, number, url }) =>
       lastFailure === null ? [] : { number, node: url ?? sharedUrl, failures, ...lastFailure },
     )
-  return { machine: { url: sharedUrl, failing, reload_failure: report.reloadFailure } }
+  const stuck = report.processes.flatMap(({ isStuck, number, pid, url }) =>
+    isStuck && pid !== null ? { number, node: url ?? sharedUrl, pid } : [],
+  )
+  return { machine: { url: sharedUrl, failing, stuck, reload_failure: report.reloadFailure } }
 }
 
 /** Each machine once, with the node that reports it. */
 function machinesIn({ nodes }: Examination<MachineFacts>) {
   const all = nodes.flatMap(({ machine, node_id: by }) => (machine ? { ...machine, by } : []))
   return [...new Map(all.map((machine) => [machine.url, machine])).values()]
+}
+
+/** What other rules find at the node of a process that does not serve. */
+function troublesOf(node: string): string[] {
+  return [`process:${node}`, `restarting:${node}`, `peer:${node}`, `links:${node}`]
 }
 
 const processFailing = rule({
@@ -59,7 +68,23 @@ const processFailing = rule({
     'Read the output of the supervisor, which has that of the process. The supervisor tries again within 30 s, and at once on SIGHUP.',
   command: COMMAND,
   many: 'processes keep failing',
-  causes: ({ node }) => [`process:${node}`, `restarting:${node}`, `peer:${node}`, `links:${node}`],
+  causes: ({ node }) => troublesOf(node),
+})
+
+const processStuck = rule({
+  code: 'process_stuck',
+  find: (exam: Examination<MachineFacts>) =>
+    machinesIn(exam).flatMap(({ by, stuck, url }) => stuck.map((one) => ({ ...one, by, url }))),
+  severity: 'warning',
+  summary: ({ number, url }) =>
+    `Process ${number} of the machine ${url} does not respond. Its clients and its queues wait.`,
+  evidence: ({ by, pid }) => [`${by}: its supervisor gets no heartbeat from pid ${pid}`],
+  remedy:
+    'It is suspended, computes without a pause, or hangs in its start. If it does not go on, end that pid with kill -9: the supervisor starts another.',
+  command: COMMAND,
+  many: 'processes do not respond',
+  causes: ({ node }) => troublesOf(node),
+  effects: ({ node }) => [`frozen:${node}`],
 })
 
 const reloadFailed = rule({
@@ -72,13 +97,17 @@ const reloadFailed = rule({
   subject: ({ url }) => url,
   subjects: ({ node }) => [subjects.node(node)],
   summary: ({ reason, url }) =>
-    `The last reload of the machine ${url} stopped, and its old processes still serve: ${reason}.`,
+    `The last reload of the machine ${url} stopped before it had replaced all processes: ${reason}.`,
   evidence: ({ node, reason }) => [`${node}: its supervisor reports that ${reason}`],
   remedy:
-    'Correct the program or its settings, and send SIGHUP again. Until then, a process that fails can not start again.',
+    'The output of the supervisor has the error. Correct the program or its settings, and send SIGHUP again. Until then, a process that fails can not start again.',
   command: COMMAND,
   since: ({ at }) => at,
   many: 'reloads have stopped',
 })
 
-export const machineDoctor = doctorOf<MachineFacts>(facts, [processFailing, reloadFailed])
+export const machineDoctor = doctorOf<MachineFacts>(facts, [
+  processFailing,
+  processStuck,
+  reloadFailed,
+])

@@ -8,6 +8,9 @@ export const PROCESS_VARIABLE = 'MPREG_PROCESS'
 /** The process id of the supervisor. Children of a program inherit the variables, and have another parent. */
 export const SUPERVISOR_VARIABLE = 'MPREG_SUPERVISOR_PID'
 
+/** How often a process whose node runs sends `alive`. */
+export const HEARTBEAT_MS = 2_000
+
 /** Whether a supervisor has started this process. */
 export function isSupervisedProcess(): boolean {
   return process.send !== undefined && process.env[SUPERVISOR_VARIABLE] === `${process.ppid}`
@@ -44,6 +47,8 @@ export interface ProcessReport {
   readonly id: number | null
   readonly pid: number | null
   readonly state: ProcessState
+  /** Its start takes too long, or its heartbeats have stopped. */
+  readonly isStuck: boolean
   /** Of its node. Null before the first start. */
   readonly url: string | null
   /** Unix seconds. */
@@ -55,6 +60,10 @@ export interface ProcessReport {
   /** Failures since a process last ran for a while. */
   readonly failuresInRow: number
   readonly lastFailure: ProcessFailure | null
+}
+
+export function isServing({ isStuck, state }: ProcessReport): boolean {
+  return state === 'running' && !isStuck
 }
 
 export interface MachineReport {
@@ -83,9 +92,10 @@ export interface ProcessAddresses {
 /** The member `mpreg` keeps them apart from messages of the program. */
 export type ToSupervisor =
   | { readonly mpreg: 'created'; readonly wanted: WantedPorts; readonly drainSeconds: number }
-  /** The program has called `start`, and nothing is open yet. */
+  /** The program has called `start`, or needs its storage. Nothing is open yet. */
   | { readonly mpreg: 'prepared' }
   | ({ readonly mpreg: 'ready' } & ProcessAddresses)
+  | { readonly mpreg: 'alive' }
   | { readonly mpreg: 'claim'; readonly key: string; readonly dueMs: number }
   | { readonly mpreg: 'failing'; readonly reason: string }
 

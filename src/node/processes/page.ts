@@ -2,7 +2,7 @@
 import type { SystemPage, SystemTableRow } from '../../system/index.ts'
 import { isFailing } from './doctor.ts'
 import type { MachineView } from './machine-view.ts'
-import type { ProcessReport } from './messages.ts'
+import { isServing, type ProcessReport } from './messages.ts'
 
 export const machinePage: SystemPage = {
   path: 'machines',
@@ -60,7 +60,7 @@ export function machineRows(
       id: `${name} ${one.number}`,
       mark: markOf(one),
       name: `${name} #${one.number}`,
-      state: isFailing(one) ? `keeps failing, and ${STATES[one.state]}` : STATES[one.state],
+      state: stateOf(one),
       restarts: one.restarts,
       replacements: one.replacements,
       since: one.startedAt,
@@ -69,12 +69,12 @@ export function machineRows(
       ...place(one.url),
     }))
   }
-  const serving = processes.filter(({ state }) => state === 'running').length
+  const serving = processes.filter(isServing).length
   const reload = reloadFailure === null ? '' : `; its last reload stopped: ${reloadFailure.reason}`
   return [
     {
       id: name,
-      mark: reloadFailure !== null || processes.some(isFailing) ? 'warning' : 'ok',
+      mark: reloadFailure !== null || processes.some(isTroubled) ? 'warning' : 'ok',
       name,
       state: `${serving} of ${processes.length} serve${reload}`,
       processes: processes.length,
@@ -84,7 +84,18 @@ export function machineRows(
   ]
 }
 
+function stateOf(process: ProcessReport): string {
+  if (process.isStuck)
+    return process.state === 'running' ? 'does not respond' : 'hangs in its start'
+  const state = STATES[process.state]
+  return isFailing(process) ? `keeps failing, and ${state}` : state
+}
+
+function isTroubled(process: ProcessReport): boolean {
+  return process.isStuck || isFailing(process)
+}
+
 function markOf(process: ProcessReport): 'ok' | 'info' | 'warning' {
-  if (isFailing(process)) return 'warning'
+  if (isTroubled(process)) return 'warning'
   return process.state === 'running' ? 'ok' : 'info'
 }

@@ -34,6 +34,17 @@ describe('the settings of a process', () => {
     })
   })
 
+  it.each(['coordinationMembers', 'raftMembers'] as const)(
+    'have %s only where it lists the process',
+    (list) => {
+      const members = ['ws://127.0.0.1:7401', 'ws://127.0.0.1:7403', 'ws://10.0.0.2:7402']
+
+      const lists = [1, 2, 3].map((number) => of(number, { [list]: members }).settings[list])
+
+      expect(lists).toEqual([members, [], members])
+    },
+  )
+
   it('dial other machines and the other processes, but not the shared port', () => {
     const peers = ['ws://127.0.0.1:7400', 'ws://10.0.0.2:7400']
 

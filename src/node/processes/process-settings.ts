@@ -58,6 +58,11 @@ export function processSettings(
     .map((other) => ownUrl(dialedUrl, other))
   const isAdvertised = (url: string): boolean =>
     given.advertisedUrls.some((advertised) => portOf(advertised) === portOf(url))
+  const isOwn = (url: string): boolean =>
+    sharedNames.some((name) => isSameNodeUrl(ownUrl(name, number), url))
+  // A node refuses a group that does not list it. The first process keeps the list, and so reports a wrong one.
+  const ifMember = (members: readonly string[]): readonly string[] =>
+    number === 1 || members.some(isOwn) ? members : []
   const settings: Settings = {
     ...given,
     ...identityOf(given, number),
@@ -66,6 +71,8 @@ export function processSettings(
     listen: given.listen.filter(isAdvertised).map((url) => ownUrl(url, number)),
     advertisedUrls: given.advertisedUrls.map((url) => ownUrl(url, number)),
     peers: [...given.peers.filter((url) => !isShared(url)), ...siblings],
+    coordinationMembers: ifMember(given.coordinationMembers),
+    raftMembers: ifMember(given.raftMembers),
     dnsGatewayEnabled: given.dnsGatewayEnabled && number === 1,
     supervised: given.supervised ?? true,
   }

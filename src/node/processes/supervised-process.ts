@@ -7,14 +7,16 @@ import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LogScope } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
+import { loadDirectoryLock } from '../../storage/index.ts'
 import { leaveService } from '../lifecycle/graceful-stop.ts'
+import { storageDirectory } from '../persistence/storage-directory.ts'
 import { type Listeners, mainProtocol } from '../sessions/listeners.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import type { CallCounts } from './calls/machine-call.ts'
 import { MachineCalls } from './calls/machine-calls.ts'
 import { refuseLeftStorage } from './left-storage.ts'
 import { type MachineView, machineViews } from './machine-view.ts'
-import type { Assignment, MachineReport, WantedPorts } from './messages.ts'
+import { type Assignment, HEARTBEAT_MS, type MachineReport, type WantedPorts } from './messages.ts'
 import { type ProcessSettings, processSettings } from './process-settings.ts'
 import { SharedServers } from './shared-servers.ts'
 import { SupervisorChannel } from './supervisor-channel.ts'
@@ -66,6 +68,11 @@ export class SupervisedProcess implements MachineView {
   #calls: MachineCalls | undefined
   #leaving: Promise<void> | undefined
   #wanted: WantedPorts | undefined
+  /** How long the claim of a schedule waits for that of a member. */
+  #claimDelayMs = 0
+  /** Which node has the SQLite directory open. Undefined: there is no such directory. */
+  #ownerOfStorage: (() => string | undefined) | undefined
+  #heartbeat: NodeJS.Timeout | undefined
   #isEnding = false
   /** Whether the program has had its signal, and listens to it. A second one would end it at once. */
   #signal: 'none' | 'handled' | 'unhandled' = 'none'
@@ -108,7 +115,7 @@ export class SupervisedProcess implements MachineView {
   }
 
   async claim(key: string, dueMs: number): Promise<boolean> {
-    if (this.number > 1 && this.settings.coordinationMembers.length > 0) await sleep(MEMBER_LEAD_MS)
+    if (this.#claimDelayMs > 0) await sleep(this.#claimDelayMs)
     return this.#channel.claim(key, dueMs)
   }
 
@@ -123,11 +130,31 @@ export class SupervisedProcess implements MachineView {
       this.#assignment = assignment
       this.#wanted = wanted
       this.#own = processSettings(given, assignment, running)
+      if (given.coordinationMembers.length > this.settings.coordinationMembers.length)
+        this.#claimDelayMs = MEMBER_LEAD_MS
       refuseLeftStorage(given, assignment.ports.own.length)
+      if (given.persistenceConfig?.mode === 'sqlite') {
+        const { ownerOf } = await loadDirectoryLock()
+        this.#ownerOfStorage = () => ownerOf(storageDirectory(this.settings))
+      }
     } catch (error) {
       this.failed(error)
       throw error
     }
+  }
+
+  /**
+   * A program may use its storage before it starts its node, as `node.queues.create` does. Its turn then begins here. Such a use can not wait for
+   * a promise, so the thread sleeps.
+   */
+  takeStorage(): void {
+    const predecessor = this.report.processes[this.number - 1]?.id ?? this.#assignment.id
+    if (this.#ownerOfStorage === undefined || predecessor === this.#assignment.id) return
+    void this.#channel.prepared()
+    const deadlineMs = performance.now() + this.#drainMs + 2 * PROGRAM_ENDS_MS
+    const never = new Int32Array(new SharedArrayBuffer(4))
+    while (this.#ownerOfStorage() !== undefined && performance.now() < deadlineMs)
+      Atomics.wait(never, 0, 0, LOOK_MS)
   }
 
   /** Resolves when the node may open its storage and its ports. */
@@ -163,13 +190,18 @@ export class SupervisedProcess implements MachineView {
     await this.#reportPorts(host.env.log.scope('server'))
     const { monitoringUrl, url } = this.#node as StoppableNode
     this.#channel.send({ mpreg: 'ready', url, sharedUrl: this.sharedUrl, monitoringUrl })
+    this.#heartbeat = setInterval(
+      () => this.#channel.send({ mpreg: 'alive' }),
+      HEARTBEAT_MS,
+    ).unref()
   }
 
-  /** The node can not start. The channel must not keep a program alive that catches the error. */
+  /** The node can not start. The process ends even if its program catches the error: only a new one can take its place. */
   failed(error: unknown): void {
     this.#channel.failing(error)
     this.close()
     process.channel?.unref()
+    setTimeout(() => process.exit(1), PROGRAM_ENDS_MS).unref()
   }
 
   /** Moves the clients to the other processes, and waits for what runs here. The node calls it before it stops. */
@@ -185,6 +217,7 @@ export class SupervisedProcess implements MachineView {
 
   /** The node has stopped, whoever asked for it. The program may go on; if it has nothing else to do, it ends and is started again. */
   stopped(): void {
+    clearInterval(this.#heartbeat)
     this.#stopped.resolve()
     process.channel?.unref()
   }

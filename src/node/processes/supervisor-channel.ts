@@ -1,12 +1,13 @@
 /** A process's end of the channel to its supervisor. */
 import cluster from 'node:cluster'
 import { ProcessesError } from './errors.ts'
-import type {
-  Assignment,
-  MachineReport,
-  ProcessReport,
-  ToProcess,
-  ToSupervisor,
+import {
+  type Assignment,
+  isServing,
+  type MachineReport,
+  type ProcessReport,
+  type ToProcess,
+  type ToSupervisor,
 } from './messages.ts'
 
 /** Longest part of an error that the supervisor repeats. */
@@ -19,6 +20,7 @@ export class SupervisorChannel {
   /** Claims that wait for their answers. */
   readonly #claims: ((isGranted: boolean) => void)[] = []
   #report: MachineReport = { processes: [], ended: [], reloadFailure: null }
+  #isPrepared = false
   #isOrphaned = false
 
   /** @param onStop called when the supervisor asks for the end, or has ended itself */
@@ -52,7 +54,7 @@ export class SupervisorChannel {
   /** The processes that serve, besides the one with this id. */
   running(besides: number): readonly ProcessReport[] {
     if (this.#isOrphaned) return []
-    return this.#report.processes.filter(({ id, state }) => state === 'running' && id !== besides)
+    return this.#report.processes.filter((one) => isServing(one) && one.id !== besides)
   }
 
   /** Calls the observer after each report. */
@@ -69,7 +71,8 @@ export class SupervisorChannel {
 
   /** Resolves when the process before this one has given up its ports and its storage. */
   prepared(): Promise<void> {
-    this.send({ mpreg: 'prepared' })
+    if (!this.#isPrepared) this.send({ mpreg: 'prepared' })
+    this.#isPrepared = true
     return this.#mayStart.promise
   }
 

@@ -92,7 +92,9 @@ export class NodeHost {
     this.tracer = deps.tracer
     this.nodeId = deps.nodeId
     this.machine = deps.machine
-    this.storage = createNodeStorage(settings, deps.machine)
+    this.storage = createNodeStorage(settings, deps.machine, () =>
+      machineViews.get(settings)?.takeStorage(),
+    )
     this.refusals = createRefusalLedger(env.clock, { max: REFUSALS_KEPT })
     this.foreign = createForeignOffers(env.clock, settings)
     const { foreign, refusals } = this

@@ -40,8 +40,9 @@ export class CoordinationMember {
   readonly #host: SystemHost
   readonly #others: OtherMembers
   readonly #log: LogScope
-  readonly #store: MemberStore | undefined
-  readonly #disk: TimedStore | undefined
+  /** Both are set by {@link restore}: before its start, a node leaves its storage alone. */
+  #store: MemberStore | undefined
+  #disk: TimedStore | undefined
   /** Names the member's storage too: whoever lost it comes back as another member. */
   #id = ''
   /** Known once the node has its address. */
@@ -64,10 +65,6 @@ export class CoordinationMember {
     this.#others = others
     this.#log = env.log.scope('raft.impl')
     this.nodes = settings.coordinationMembers.map(comparableNodeUrl)
-    const storage = host.storage()
-    if (storage === undefined) return
-    this.#store = new MemberStore(storage, GROUP, env.log.scope('raft.storage'))
-    this.#disk = new TimedStore(this.#store, env.clock)
   }
 
   get id(): string {
@@ -141,10 +138,14 @@ export class CoordinationMember {
 
   /** @throws CoordinationSetupError, DamagedMemberError (by way of the promise) */
   async restore(): Promise<void> {
-    if (this.#store === undefined || this.#host.storage()?.isDurable !== true)
+    const { env } = this.#host
+    const storage = this.#host.storage()
+    if (storage?.isDurable !== true)
       throw new CoordinationSetupError(
         'coordination_members needs a storage, so that no vote is forgotten: set persistence_config with mode sqlite, or --persistence-mode sqlite',
       )
+    this.#store = new MemberStore(storage, GROUP, env.log.scope('raft.storage'))
+    this.#disk = new TimedStore(this.#store, env.clock)
     try {
       this.#stored = await this.#store.load(true)
     } catch (error) {

@@ -16,6 +16,7 @@ const WORDS: Readonly<Record<string, string>> = {
   peer_refused: 'others refuse it',
   peer_vanished: 'gone',
   process_failing: 'keeps failing',
+  process_stuck: 'does not respond',
   reload_failed: 'its last reload stopped',
   seed_unreachable: 'can not reach its peers',
   slow_consumer: 'a reader does not keep up',

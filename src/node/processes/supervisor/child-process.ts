@@ -1,6 +1,6 @@
 /** One process of a machine, as its supervisor sees it. */
 import type { Timers } from '../../../base/index.ts'
-import type { ProcessAddresses, ToProcess } from '../messages.ts'
+import { HEARTBEAT_MS, type ProcessAddresses, type ToProcess } from '../messages.ts'
 
 /** A process of the operating system. Tests have others. */
 export interface Spawned {
@@ -15,6 +15,10 @@ type Phase = 'loading' | 'prepared' | 'starting' | 'ready' | 'stopping' | 'ended
 
 /** What a process gets to end after its node has drained. */
 const ENDING_MS = 14_000
+/** A ready process is stuck after this time without a heartbeat. */
+const SILENCE_MS = 10_000
+/** Any other is stuck after this time in one phase. */
+export const PHASE_MS = 60_000
 
 export class ChildProcess {
   readonly id: number
@@ -24,13 +28,15 @@ export class ChildProcess {
   readonly startedAt: number
   /** Undefined before it is ready. */
   addresses: ProcessAddresses | undefined
-  /** What it has said of its failure, and after its end the whole reason. */
+  /** The failure that it has reported; after its end, with its exit code or signal. */
   reason = ''
   drainSeconds = 0
   readonly #timers: Timers
   #phase: Phase = 'loading'
   /** Shared ports that it has listened on, those of the program included. */
   #listening = 0
+  /** Since its last heartbeat or change of phase. Counted in checks: a supervisor that was suspended itself has read no heartbeats. */
+  #silentMs = 0
   readonly #observers = new Set<() => void>()
 
   constructor(timers: Timers, init: Pick<ChildProcess, 'id' | 'number' | 'spawned' | 'startedAt'>) {
@@ -53,7 +59,23 @@ export class ChildProcess {
     return this.#phase === 'ended'
   }
 
+  get isStuck(): boolean {
+    if (this.#phase === 'stopping' || this.hasEnded) return false
+    return this.#silentMs > (this.#phase === 'ready' ? SILENCE_MS : PHASE_MS)
+  }
+
+  heartbeat(): void {
+    this.#silentMs = 0
+  }
+
+  /** Called once for each period of the heartbeat. */
+  check(): void {
+    this.#silentMs += HEARTBEAT_MS
+    this.#changed()
+  }
+
   enter(phase: Phase): void {
+    this.#silentMs = 0
     if (this.#phase !== 'stopping' || phase === 'ended') this.#phase = phase
     this.#changed()
   }

@@ -19,8 +19,9 @@ export function createPortPlan(log: LogScope, count: number) {
     const own = await mapConcurrently(numbers, 1, async (number) =>
       port === null ? claimPort(log, 'servers') : port + number,
     )
+    // Not from the range for monitoring: Linux gives those to outgoing connections, which could take one while its process restarts.
     const monitoring = await mapConcurrently(numbers, 1, async (number) =>
-      monitoringPort === null ? claimPort(log, 'monitoring') : monitoringPort + number - 1,
+      monitoringPort === null ? claimPort(log, 'servers') : monitoringPort + number - 1,
     )
     const all = [shared, ...own, ...monitoring]
     if (new Set(all).size === all.length && Math.max(...all) <= PORT_MAX)

@@ -35,6 +35,7 @@ export class Slot {
       id: child?.id ?? null,
       pid: child?.spawned.pid ?? null,
       state: stateOf(child),
+      isStuck: child?.isStuck ?? false,
       url,
       startedAt: child?.startedAt ?? null,
       restarts,

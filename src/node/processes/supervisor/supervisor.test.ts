@@ -1,10 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
-import type { ToProcess } from '../messages.ts'
+import { HEARTBEAT_MS, type ToProcess } from '../messages.ts'
 import { type ProcessEvents, Supervisor } from './supervisor.ts'
 
 /** What the program does when it is started now. */
-type Behaviour = 'works' | 'fails_at_once' | 'fails_after_start' | 'never_starts' | 'never_ends'
+type Behaviour =
+  | 'works'
+  | 'fails_at_once'
+  | 'fails_after_start'
+  | 'never_starts'
+  | 'hangs_in_start'
+  | 'never_ends'
 
 const STEP_MS = 10
 
@@ -13,6 +19,8 @@ function machine(count: number, first: Behaviour = 'works') {
   const env = createVirtualEnv({ seed: 1 })
   const program = { behaviour: first }
   const history: string[] = []
+  /** Pids that send no heartbeats. */
+  const frozen = new Set<number>()
   const processes: { number: number; atMs: number; events: ProcessEvents; got: ToProcess[] }[] = []
 
   function spawn(number: number, events: ProcessEvents) {
@@ -30,7 +38,10 @@ function machine(count: number, first: Behaviour = 'works') {
     const send = (message: ToProcess) => {
       got.push(message)
       if (message.mpreg === 'stop' && behaviour !== 'never_ends') end(0)
-      if (message.mpreg !== 'start') return
+      if (message.mpreg !== 'start' || behaviour === 'hangs_in_start') return
+      env.timers.every(HEARTBEAT_MS, () => {
+        if (!frozen.has(pid)) events.message({ mpreg: 'alive' })
+      })
       later(() => {
         history.push(`${pid} serves as ${number}`)
         const url = `ws://oak:${7400 + number}`
@@ -49,7 +60,7 @@ function machine(count: number, first: Behaviour = 'works') {
   )
   const outcome = supervisor.run(() => history.push('ready')).then(() => 'stopped', String)
   const pids = () => supervisor.report().processes.map(({ pid }) => pid)
-  return { env, history, outcome, pids, processes, program, supervisor }
+  return { env, frozen, history, outcome, pids, processes, program, supervisor }
 }
 
 async function stableMachine(count: number, first?: Behaviour) {
@@ -140,6 +151,49 @@ describe('the supervisor', () => {
 
     expect(pids()).toEqual([1, 2])
     expect(supervisor.report().reloadFailure).toMatchObject({ reason })
+  })
+
+  it('reports a process without heartbeats until it goes on, and does not kill it', async () => {
+    const { env, frozen, pids, supervisor } = await stableMachine(2)
+    const stuck = () => supervisor.report().processes.map(({ isStuck }) => isStuck)
+
+    frozen.add(2)
+    await env.advance(14_000)
+    expect(stuck()).toEqual([false, true])
+    await env.advance(600_000)
+    frozen.clear()
+    await env.advance(HEARTBEAT_MS)
+
+    expect(stuck()).toEqual([false, false])
+    expect(pids()).toEqual([1, 2])
+  })
+
+  it('replaces a stuck process before the one that serves', async () => {
+    const { env, frozen, history, supervisor } = await stableMachine(2)
+    frozen.add(1)
+    await env.advance(14_000)
+
+    supervisor.reload()
+    await env.advance(5_000)
+
+    expect(history).toEqual(['1 ended', '3 serves as 1', '2 ended', '4 serves as 2'])
+  })
+
+  it('gives up a reload whose process hangs in its start, and takes the next one', async () => {
+    const { env, pids, program, supervisor } = await stableMachine(2)
+    program.behaviour = 'hangs_in_start'
+
+    supervisor.reload()
+    await env.advance(70_000)
+    expect(supervisor.report()).toMatchObject({
+      processes: [{ pid: 1 }, { state: 'starting', isStuck: true }],
+      reloadFailure: { reason: 'the new process 2 started no node within 60 s' },
+    })
+    program.behaviour = 'works'
+    supervisor.reload()
+    await env.advance(5_000)
+
+    expect(pids()).toEqual([5, 4])
   })
 
   it('risks no second process while one is down', async () => {

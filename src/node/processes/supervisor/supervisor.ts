@@ -3,19 +3,23 @@
  *
  * A successor needs the ports and the storage of the process before it. So it runs the program up to `node.start()` and waits there, and only
  * then does the old process stop.
+ *
+ * A process that is stuck is reported, and not killed: it may be in a long computation, or in a debugger.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import { RESTART_EXIT_CODE } from '../../lifecycle/restart.ts'
 import { ProcessesError } from '../errors.ts'
-import type {
-  MachinePorts,
-  MachineReport,
-  ProcessAddresses,
-  ProcessFailure,
-  ToSupervisor,
-  WantedPorts,
+import {
+  HEARTBEAT_MS,
+  isServing,
+  type MachinePorts,
+  type MachineReport,
+  type ProcessAddresses,
+  type ProcessFailure,
+  type ToSupervisor,
+  type WantedPorts,
 } from '../messages.ts'
-import { ChildProcess, type Spawned } from './child-process.ts'
+import { ChildProcess, PHASE_MS, type Spawned } from './child-process.ts'
 import { Slot } from './slot.ts'
 
 export interface ProcessEvents {
@@ -39,8 +43,6 @@ export interface ProcessHost {
 const STABLE_MS = 10_000
 /** Failures in a row after which the supervisor gives up, if no process was ever stable. */
 const START_ATTEMPTS = 3
-/** How long a successor may take until it calls `start`. */
-const LOADING_MS = 60_000
 /** How long a successor may take to listen on as many ports as the process before it. */
 const LISTENING_MS = 10_000
 /** How long a successor must live before the next process is replaced. */
@@ -81,8 +83,9 @@ export class Supervisor {
    * @throws ProcessesError when they can not start
    */
   run(onReady: (addresses: ProcessAddresses) => void): Promise<void> {
+    const stopChecks = this.#env.timers.every(HEARTBEAT_MS, () => this.#checkProcesses())
     void this.#startAll(onReady)
-    return this.#outcome.promise
+    return this.#outcome.promise.finally(stopChecks)
   }
 
   /** Replaces the processes one by one. */
@@ -132,10 +135,6 @@ export class Supervisor {
     if (this.#state === 'stopping') return undefined
     const child = this.#spawn(slot.number)
     this.#occupy(slot, child)
-    if (!(await child.until(() => child.phase !== 'loading', LOADING_MS)))
-      this.#log.warn(
-        `process ${slot.number} has not started a node yet, and the others wait for it`,
-      )
     await child.until(() => child.addresses !== undefined)
     return child.addresses
   }
@@ -178,11 +177,33 @@ export class Supervisor {
       case 'ready':
         this.#onReady(child, message)
         break
+      case 'alive':
+        this.#onHeartbeat(child)
+        break
       case 'claim':
         child.spawned.send({ mpreg: 'claimed', isGranted: this.#claim(message.key, message.dueMs) })
         break
       case 'failing':
         child.reason ||= message.reason
+    }
+  }
+
+  #onHeartbeat(child: ChildProcess): void {
+    const wasStuck = child.isStuck
+    child.heartbeat()
+    if (!wasStuck) return
+    this.#log.info(`process ${child.number} responds again`)
+    this.#publish()
+  }
+
+  #checkProcesses(): void {
+    for (const { child } of this.#slots) {
+      if (child === undefined || child.isStuck) continue
+      child.check()
+      if (!child.isStuck) continue
+      const problem = child.phase === 'ready' ? 'does not respond' : 'has not started its node yet'
+      this.#log.warn(`process ${child.number} ${problem} pid=${child.spawned.pid}`)
+      this.#publish()
     }
   }
 
@@ -267,10 +288,10 @@ export class Supervisor {
     this.#isReloading = false
   }
 
-  /** Those that are down come first, since they cost nothing. The first process comes last: it may be a member of a group. */
+  /** Those that are down or stuck come first, since they cost nothing. The first process comes last: it may be a member of a group. */
   async #replaceAll(): Promise<void> {
     this.#log.info(`reload begins processes=${this.#slots.length}`)
-    const isUp = ({ child }: Slot): number => Number(child?.phase === 'ready')
+    const isUp = (slot: Slot): number => Number(isServing(slot.report()))
     for (const slot of this.#slots.toSorted((a, b) => isUp(a) - isUp(b) || b.number - a.number)) {
       const problem = await this.#replace(slot)
       if (this.#state !== 'running') return
@@ -290,10 +311,11 @@ export class Supervisor {
   async #replace(slot: Slot): Promise<string | undefined> {
     const next = this.#spawn(slot.number)
     const ending = (): string => `ended with ${next.reason}`
-    if (!(await next.until(() => next.phase === 'prepared', LOADING_MS))) {
+    const tooSlow = `started no node within ${PHASE_MS / 1000} s`
+    if (!(await next.until(() => next.phase === 'prepared', PHASE_MS))) {
       if (next.hasEnded) return ending()
       await next.stop()
-      return `started no node within ${LOADING_MS / 1000} s`
+      return tooSlow
     }
     const old = slot.child
     slot.cancelTimer?.()
@@ -309,7 +331,8 @@ export class Supervisor {
     }
     slot.replacements++
     this.#occupy(slot, next)
-    await next.until(() => next.phase === 'ready')
+    await next.until(() => next.phase === 'ready' || next.isStuck)
+    if (next.isStuck) return tooSlow
     await next.until(() => next.listening >= (old?.listening ?? 0), LISTENING_MS)
     return (await next.until(() => next.hasEnded, PROBATION_MS)) ? ending() : undefined
   }
