@@ -75,6 +75,8 @@ export interface SharedStorage extends StateStorage {
   identify(nodeId: string): void
   /** For people: never with a password. */
   readonly place: string
+  /** Why the node's latest heartbeats have failed; undefined: the database takes them. */
+  readonly outage: string | undefined
   /** Complete once it is open. */
   readonly remarks: readonly StorageRemark[]
 }

@@ -61,12 +61,18 @@ describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
     expect([await job.result(), (await undone.status()).state]).toEqual([2, 'unknown'])
   })
 
-  it('are reported after an outage of the database, which explain names meanwhile', async () => {
+  it('are reported after an outage of the database, which explain and the doctor name meanwhile', async () => {
     const [ada, bob] = nodes
     const result = (await ada.submit('of-ada', 5)).result()
     await server.stop()
     await waitUntil('it is noticed', () =>
       ada.explain.queue('of-ada').reason.includes('can not serve it'),
+    )
+    await waitUntil(
+      'the doctor reports it',
+      async () =>
+        (await mpreg(['doctor'], { MPREG_URL: ada.url })).stdout.includes('storage_unavailable'),
+      120_000,
     )
     await server.start()
     await using _consumer = bob.consume('of-ada', ({ payload }) => payload, { onError() {} })

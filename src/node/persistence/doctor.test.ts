@@ -31,6 +31,18 @@ describe('the doctor on storage', () => {
     ).toEqual(finds)
   })
 
+  it.for([{ finds: ['critical storage_unavailable a: ECONNREFUSED'] }])(
+    'reports a node that can not use its database',
+    ({ finds }) => {
+      const outage = { place: 'PostgreSQL at db/mpreg', error: 'ECONNREFUSED' }
+      const nodes = [{ node_id: 'a', database_outage: outage }, { node_id: 'b' }]
+      const findings = storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>)
+      expect(
+        findings.map(({ code, evidence, severity }) => `${severity} ${code} ${evidence}`),
+      ).toEqual(finds)
+    },
+  )
+
   it('knows a disk that others have filled from one that is full of messages', () => {
     const examined = (bytes: number, free: number) => {
       const disk = { bytes: 1_000, free_bytes: free, kept_free_bytes: 64 }

@@ -1,4 +1,4 @@
-/** The doctor's rules for storage: a file that is damaged, and a node that soon has no room for messages, or has none. */
+/** The doctor's rules for storage: a damaged file, a node with little or no room for messages, and a database that is away. */
 import type { FactsOf } from '../../telemetry/index.ts'
 import { commands, doctorOf, type Examination, factsOf, rule } from '../../telemetry/index.ts'
 
@@ -20,8 +20,12 @@ const storageFacts = record({
 })
 export type StorageFacts = FactsOf<typeof storageFacts>
 
-/** Absent: the node keeps nothing on disk. */
-const facts = record({ storage: optional(storageFacts) })
+const facts = record({
+  /** Absent: the node keeps nothing on disk. */
+  storage: optional(storageFacts),
+  /** Absent: the node can write to its PostgreSQL, or has none. */
+  database_outage: optional(record({ place: text, error: text })),
+})
 export type StorageNodeFacts = FactsOf<typeof facts>
 
 const FILLING_SHARE = 0.85
@@ -93,6 +97,23 @@ export const storageDoctor = doctorOf(facts, [
     nodes: ({ node }) => [node],
     // Who sends to its queues gets errors.
     causes: ({ isFull, node }) => (isFull ? [`storage:${node}`] : undefined),
+  }),
+  rule({
+    code: 'storage_unavailable',
+    find: ({ nodes }: Examination<StorageNodeFacts>) =>
+      nodes.flatMap(({ database_outage: outage, node_id: node }) =>
+        outage === undefined ? [] : [{ ...outage, node }],
+      ),
+    severity: 'critical',
+    subject: ({ place }) => place,
+    summary: ({ node, place }) =>
+      `Node ${node} can not use ${place}: its queues accept and deliver no messages.`,
+    evidence: ({ error, node }) => [`${node}: ${error}`],
+    remedy:
+      'Check the database, and the network to it. The node goes on by itself when the database is back.',
+    command: ({ node }) => commands.queueList(node),
+    nodes: ({ node }) => [node],
+    causes: ({ node }) => [`storage:${node}`, `deliveries:${node}`],
   }),
 ])
 

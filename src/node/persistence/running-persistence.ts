@@ -9,7 +9,7 @@ import {
   errorLine,
   type PersistenceStatus,
 } from '../../wire/index.ts'
-import { isStorageFull, type StorageFacts } from './doctor.ts'
+import { isStorageFull, type StorageFacts, type StorageNodeFacts } from './doctor.ts'
 import { storageDirectory } from './storage-directory.ts'
 
 export interface Persistence {
@@ -133,7 +133,7 @@ export function createPersistence({
     stop: () => topics?.close(),
     snapshot: () => snapshot,
     paths: { persistence: status },
-    facts: () => (usage === undefined ? {} : { storage: usage }),
+    facts: () => (usage === undefined ? outageOf(open()) : { storage: usage }),
   }
 }
 
@@ -178,6 +178,11 @@ async function usageOf(
     // Calls that need the storage report what is wrong with it.
     return undefined
   }
+}
+
+function outageOf(storage: NodeStorage | undefined): StorageNodeFacts {
+  if (storage === undefined || !('shared' in storage) || storage.outage === undefined) return {}
+  return { database_outage: { place: storage.place, error: storage.outage } }
 }
 
 function statusOf(

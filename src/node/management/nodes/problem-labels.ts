@@ -22,6 +22,7 @@ const WORDS: Readonly<Record<string, string>> = {
   slow_consumer: 'a reader does not keep up',
   storage_damaged: 'its storage is damaged',
   storage_full: 'its disk is full',
+  storage_unavailable: 'can not use its database',
   url_shared: 'another node uses its URL',
 }
 

@@ -1,0 +1,85 @@
+/** Each run of a node writes a heartbeat every few seconds. Other nodes deliver what the subscribers of a dead one had. */
+import { failureOf } from '../errors.ts'
+import { sharedError } from './postgres-error.ts'
+import type { Query } from './query.ts'
+import type { Wakes } from './wakes.ts'
+
+const BEAT_MS = 3_000
+/** Without a sign of life, after which a node is dead: well within the shortest usual visibility timeout. */
+const DEAD_SECONDS = 9
+/** Of rows of `mpreg.owner`, which are kept for an hour to say who had delivered what. */
+const DEAD = `seen < now() - interval '${DEAD_SECONDS} s'`
+const BEATS_BEFORE_VERDICT = 2
+/** A single one may have met a connection that had broken. */
+const FAILED_BEATS_MIN = 2
+
+/** $1 this run of this node, $2 the node. Returns how many others use the database. */
+const BEAT = `WITH mine AS (INSERT INTO mpreg.owner VALUES ($1, $2, now()) ON CONFLICT (id) DO UPDATE SET seen = now(), node = excluded.node)
+  SELECT count(*) AS count FROM mpreg.owner WHERE id <> $1 AND NOT ${DEAD}`
+/** Gives others what dead nodes had. */
+const VERDICT = `WITH forgotten AS (DELETE FROM mpreg.owner WHERE seen < now() - interval '1 hour')
+  UPDATE mpreg.message SET due = now() WHERE consumers = '{}' AND owner IN (SELECT id FROM mpreg.owner WHERE ${DEAD})`
+/** $1 this run of this node, which gives back what its subscribers had. */
+const LEAVE = `WITH gone AS (UPDATE mpreg.owner SET seen = now() - interval '${DEAD_SECONDS + 1} s' WHERE id = $1)
+  UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL WHERE owner = $1 AND consumers = '{}'`
+
+export interface HeartbeatsInit {
+  /** This run of this node. */
+  readonly owner: string
+  /** Of the database, for people. */
+  readonly place: string
+  /** As others know the node. */
+  node(): string
+}
+
+export class Heartbeats {
+  readonly #query: Query
+  readonly #wakes: Wakes
+  readonly #init: HeartbeatsInit
+  #timer: NodeJS.Timeout | undefined
+  #succeededInARow = 0
+  #failedInARow = 0
+  /** Why the latest heartbeats have failed; undefined: the database takes them. */
+  outage: string | undefined
+
+  constructor(query: Query, wakes: Wakes, init: HeartbeatsInit) {
+    this.#query = query
+    this.#wakes = wakes
+    this.#init = init
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => void this.beat().catch((error) => this.#failed(error)), BEAT_MS)
+  }
+
+  stop(): void {
+    clearInterval(this.#timer)
+  }
+
+  async beat(): Promise<void> {
+    const succeededBefore = this.#succeededInARow
+    this.#succeededInARow = 0
+    await this.#wakes.listen()
+    void this.#wakes.check()
+    const [owners] = await this.#query<{ count: number }>(BEAT, [
+      this.#init.owner,
+      this.#init.node(),
+    ])
+    this.#wakes.counted(1 + (owners?.count ?? 0))
+    this.#succeededInARow = succeededBefore + 1
+    this.#failedInARow = 0
+    this.outage = undefined
+    // When the server comes back, the others need a moment to show that they live.
+    if (this.#succeededInARow > BEATS_BEFORE_VERDICT) await this.#query(VERDICT)
+  }
+
+  /** Never rejects: if it fails, the others miss this node's heartbeats. */
+  async leave(): Promise<void> {
+    await this.#query(LEAVE, [this.#init.owner]).catch(() => {})
+  }
+
+  #failed(error: unknown): void {
+    if (++this.#failedInARow >= FAILED_BEATS_MIN)
+      this.outage = failureOf(sharedError(error, this.#init.place)).message
+  }
+}
