@@ -88,7 +88,7 @@ describe('a fair queue', () => {
   })
 
   it.each([
-    ['a consumer that works long', { max_in_flight_per_key: 1 }, false],
+    ['a consumer that reports progress', { max_in_flight_per_key: 1 }, false],
     ['a consumer that polls', { max_deliveries_per_second_per_key: 0.001 }, true],
   ])(
     'is no problem for the doctor while a limit holds its messages: %s',
@@ -100,7 +100,9 @@ describe('a fair queue', () => {
       const id = (await receive(1))[0]?.message_id ?? ''
       if (isDone) queue.acknowledge(id, 'w')
       else queue.extend(id, 'w', { seconds: 900 })
-      await env.advance(600_000)
+      await env.advance(590_000)
+      if (!isDone) queue.noteProgress(id, 'w', 'half of it')
+      await env.advance(10_000)
       const facts = factsOfQueue(queue, watch)
       expect([facts.held, facts.unattended_seconds, faultsOf(facts)]).toEqual([4, undefined, []])
     },
