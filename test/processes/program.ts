@@ -1,6 +1,6 @@
 /**
  * A program that knows nothing of processes, for `mpreg run`. Its folder has `settings.json`, and gets a line in `ran` for each call of `work`.
- * A file `early-queue` names a queue to create before the start. A file `broken` there makes it fail: before it starts its node, or after.
+ * A file `early-queue` names a queue to create before the start. A file `broken` there makes it fail: before it starts its node, after, or by living on without one.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -35,7 +35,10 @@ node.register(
   { withCall: true },
 )
 if (read('early-queue') !== '') node.queues?.create(read('early-queue'))
-await node.start()
+await node.start().catch((error) => {
+  if (read('broken') !== 'stubborn') throw error
+  return new Promise(() => setInterval(() => {}, 1_000))
+})
 if (read('broken') === 'late') throw new Error('the database is away')
 if (node.queues !== undefined) {
   await node.queues.durable.create('jobs')

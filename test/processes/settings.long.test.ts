@@ -60,6 +60,16 @@ describe('a machine', () => {
     },
   )
 
+  it('ends if its node can not start, although the program catches the error', async () => {
+    const machine = new RunningMachine({ coordinationMembers: ['ws://127.0.0.1:1'] })
+    machine.write('broken', 'stubborn')
+
+    const { code, stderr } = await machine.command.finished
+
+    expect(code).toBe(1)
+    expect(stderr).toMatch(/process 1 can not start: .*coordination_members needs a storage/)
+  })
+
   it.runIf(isPostgresNeeded)('keeps the messages in PostgreSQL with fewer processes', async () => {
     const postgres = await createPostgresServer()
     onTestFinished(() => postgres.dispose())

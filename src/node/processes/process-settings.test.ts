@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { silentLog } from '../../base/index.ts'
 import { resolveSettings, type SettingsInput } from '../../settings/index.ts'
+import { releasePort } from '../process/process-ports.ts'
 import { processSettings } from './process-settings.ts'
 import { createPortPlan } from './supervisor/machine-ports.ts'
 
@@ -90,5 +91,15 @@ describe('the ports of a machine', () => {
     await expect(createPortPlan(silentLog, 3)({ ...wanted, monitoringPort: 7402 })).rejects.toThrow(
       '3 processes need the ports 7400 to 7403, and 7402 to 7404 for monitoring',
     )
+  })
+
+  it('are chosen below those that Linux gives to outgoing connections', async () => {
+    const wanted = { host: '127.0.0.1', port: null, monitoringPort: null }
+
+    const { monitoring, own, shared } = await createPortPlan(silentLog, 2)(wanted)
+
+    const chosen = [shared, ...own, ...monitoring]
+    for (const port of chosen) releasePort(silentLog, port)
+    expect(Math.max(...chosen)).toBeLessThan(32_768)
   })
 })
