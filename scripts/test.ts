@@ -83,7 +83,7 @@ async function main(args: string[]): Promise<void> {
   const wanted = checks.filter(
     ({ late = false, script }) => existsSync(script[0] ?? '') && !(quick && late),
   )
-  // Tests wait for one another a good deal: beside them the checks take no time of their own.
+  // At low priority, so that they use the time in which tests wait.
   const outcomes = startChecks(quick || args.length === 0 ? wanted : [])
   heading(long ? 'long tests' : 'tests')
   // Without a bundle, as of sources with a syntax error, the processes of tests load the sources themselves.
