@@ -5,7 +5,7 @@
  *     await monitor.start()
  *     console.log(monitor.port)
  *
- * The web framework is loaded only now, so that a node without monitoring does not pay for it.
+ * The port is bound at the start. The web framework is loaded for the first request.
  */
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
@@ -24,7 +24,8 @@ import { createSeriesBook } from './prometheus/series-book.ts'
 import { withPermissions } from './route.ts'
 import { allRoutes } from './routes/all.ts'
 import type { MonitorViews } from './views.ts'
-import { createWebServer, type MonitorTls } from './web-server.ts'
+import { createWebApp } from './web-app.ts'
+import { type MonitorTls, WebServer } from './web-server.ts'
 
 export interface MonitorServiceOptions {
   readonly env: Env
@@ -73,7 +74,7 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
   const access = createAccess(accessOptions)
   const holders = new RequestHolders(options)
   const requests = new Map<string, Histogram>()
-  let app: FastifyInstance | undefined
+  const server = new WebServer({ log, tls, createApp })
   let openapi: Promise<string> | undefined
   let port = 0
 
@@ -90,15 +91,15 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
   const routes = allRoutes(context)
   const index = routes.map(({ description, method, path }) => ({ path, method, description }))
 
-  async function open(wanted: number): Promise<FastifyInstance> {
-    const opening = await createWebServer(refuseEarly({ access, cors }), tls)
+  async function createApp(): Promise<FastifyInstance> {
+    const app = await createWebApp(refuseEarly({ access, cors }))
     // Each with hooks of its own.
-    opening.register((scope, _options, done) => {
+    app.register((scope, _options, done) => {
       serveRoutes(scope, { clock, log, access, holders, routes, requests, cors })
       done()
     })
     if (management !== undefined) {
-      opening.register((scope, _options, done) => {
+      app.register((scope, _options, done) => {
         serveManagement(scope, {
           ...options,
           ...management,
@@ -112,8 +113,8 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
         done()
       })
     }
-    await opening.listen({ host, port: wanted, exclusive: true })
-    return opening
+    await app.ready()
+    return app
   }
 
   return {
@@ -124,16 +125,14 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
     /** @throws MonitorListenError */
     async start() {
       try {
-        app = await open(options.port)
+        port = await server.listen(host, options.port)
       } catch (error) {
         if (!isTaken(error) || options.isPortFree !== true)
           throw new MonitorListenError(host, { cause: error, port: options.port })
-        app = await open(0).catch((cause: unknown) => {
+        port = await server.listen(host, 0).catch((cause: unknown) => {
           throw new MonitorListenError(host, { cause })
         })
       }
-      const address = app.server.address()
-      port = typeof address === 'object' && address !== null ? address.port : 0
       log.info(
         `monitoring on ${tls === undefined ? 'http' : 'https'}://${hostForUrl(host)}:${port}`,
       )
@@ -141,10 +140,6 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
       if (warning !== undefined) log.warn(warning)
     },
     /** Ends open connections too. Stopping twice is fine. */
-    async stop() {
-      const closing = app
-      app = undefined
-      await closing?.close()
-    },
+    stop: () => server.close(),
   }
 }

@@ -1,63 +1,117 @@
-/** The web server behind the monitoring service: its limits, and TLS where it has that. */
-import type { Server } from 'node:tls'
-import type { FastifyInstance, FastifyServerOptions } from 'fastify'
-import { BODY_BYTES_MAX } from './http.ts'
-import { schemaController } from './openapi.ts'
+/**
+ * The web server behind the monitoring service: its sockets and their limits, and TLS where it has that.
+ *
+ * The first request waits for the app to be made. The framework and its routes would otherwise take a quarter of the start of every node, also of
+ * those that nobody asks.
+ */
+import { lookup } from 'node:dns/promises'
+import { once } from 'node:events'
+import type { Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Server as TlsServer } from 'node:tls'
+import type { FastifyInstance } from 'fastify'
+import type { Cancel, LogScope } from '../base/index.ts'
+import { errorLine } from '../wire/index.ts'
+
+// An import of node:http also loads the client behind `fetch`, which takes 20 ms.
+const { createServer } = process.getBuiltinModule('node:http')
+const { createServer: createSecureServer } = process.getBuiltinModule('node:https')
 
 export interface MonitorTls {
   /** Of `node:https`. */
   readonly options: object
   /** Replaces the certificate of the running server when a new one is there. @returns how to stop */
-  follow(server: Server): () => void
+  follow(server: TlsServer): () => void
+}
+
+export interface WebServerInit {
+  readonly log: LogScope
+  /** Undefined: plain HTTP. */
+  readonly tls: MonitorTls | undefined
+  /** Makes the app that answers, ready for requests. After a failure, the next request calls it again. */
+  readonly createApp: () => Promise<FastifyInstance>
 }
 
 /** Connections at once; a scraper, a dashboard and a few operators need a dozen. */
 const CONNECTIONS_MAX = 512
-/** Longest wait for the whole of a request. */
-const REQUEST_TIMEOUT_MS = 10_000
-/** Longest wait for its head: connections that say nothing must not take the places of others. */
-const HEAD_TIMEOUT_MS = 4_000
-/** How often both are looked after; the default of Node.js is 30 s. */
-const TIMEOUT_CHECK_MS = 1_000
 /** Silence after which a connection whose answer is not read is closed: longer than any route takes to answer. */
 const SILENCE_MAX_MS = 120_000
-/** Of an identifier in a path, which may be a node's URL. */
-const PARAMETER_CHARACTERS_MAX = 1_024
+const TIME_LIMITS = {
+  /** Longest wait for the whole of a request. */
+  requestTimeout: 10_000,
+  /** Longest wait for its head: connections that say nothing must not take the places of others. */
+  headersTimeout: 4_000,
+  /** How often both are looked after; the default of Node.js is 30 s. */
+  connectionsCheckingInterval: 1_000,
+  /** Longer than the minute after which a scraper or a proxy uses a connection again. */
+  keepAliveTimeout: 72_000,
+}
 
-/** Nothing listens yet. The framework is loaded only now. */
-export async function createWebServer(
-  frameworkErrors: NonNullable<FastifyServerOptions['frameworkErrors']>,
-  tls: MonitorTls | undefined,
-): Promise<FastifyInstance> {
-  const { fastify } = await import('fastify')
-  const limits = {
-    headersTimeout: HEAD_TIMEOUT_MS,
-    connectionsCheckingInterval: TIMEOUT_CHECK_MS,
+export class WebServer {
+  readonly #init: WebServerInit
+  /** One for each address that is bound. */
+  readonly #servers: Server[] = []
+  /** End the renewal of their certificates. */
+  readonly #stops: Cancel[] = []
+  /** Undefined until the first request. */
+  #app: Promise<FastifyInstance> | undefined
+
+  constructor(init: WebServerInit) {
+    this.#init = init
   }
-  const options: FastifyServerOptions = {
-    logger: false,
-    bodyLimit: BODY_BYTES_MAX,
-    requestTimeout: REQUEST_TIMEOUT_MS,
-    connectionTimeout: SILENCE_MAX_MS,
-    schemaController,
-    routerOptions: { maxParamLength: PARAMETER_CHARACTERS_MAX },
-    forceCloseConnections: true,
-    frameworkErrors,
+
+  /** @returns the port that is bound. @throws the error of the operating system */
+  async listen(host: string, wanted: number): Promise<number> {
+    const { address, port } = await this.#bind(host, wanted)
+    if (host !== 'localhost') return port
+    // Clients differ in whether they take this name for IPv4 or IPv6. The machine may lack one of the two.
+    const all = await lookup(host, { all: true }).catch(() => [])
+    const others = all.filter((other) => other.address !== address)
+    await Promise.allSettled(others.map((other) => this.#bind(other.address, port)))
+    return port
   }
-  const app: FastifyInstance =
-    tls === undefined
-      ? fastify({ ...options, http: limits })
-      : // Its type names the server, which makes no difference to what is done with it.
-        (fastify({
-          ...options,
-          https: { ...limits, ...tls.options },
-        } as FastifyServerOptions) as FastifyInstance)
-  app.server.maxConnections = CONNECTIONS_MAX
-  // Those that were answered and are kept for a next request make room.
-  app.server.on('drop', () => app.server.closeIdleConnections())
-  if (tls !== undefined) {
-    const stop = tls.follow(app.server as unknown as Server)
-    app.addHook('onClose', async () => stop())
+
+  /** Ends open connections too. Closing twice is fine. */
+  async close(): Promise<void> {
+    const servers = this.#servers.splice(0)
+    for (const stop of this.#stops.splice(0)) stop()
+    const closed = servers.map((server) => once(server.close(), 'close'))
+    // The app ends its streams of events first, so that their readers see an end and not a reset.
+    await this.#app?.then((app) => app.close()).catch(() => {})
+    for (const server of servers) server.closeAllConnections()
+    await Promise.all(closed)
   }
-  return app
+
+  async #bind(host: string, port: number): Promise<AddressInfo> {
+    const { tls } = this.#init
+    const server =
+      tls === undefined
+        ? createServer(TIME_LIMITS)
+        : createSecureServer({ ...TIME_LIMITS, ...tls.options })
+    server.setTimeout(SILENCE_MAX_MS)
+    server.maxConnections = CONNECTIONS_MAX
+    // Those that were answered and are kept for a next request make room.
+    server.on('drop', () => server.closeIdleConnections())
+    server.on('request', (request, response) =>
+      this.#withApp(request.socket, (app) => app.routing(request, response)),
+    )
+    // The framework answers what is not HTTP, or comes too slowly.
+    server.on('clientError', (error, socket) =>
+      this.#withApp(socket, (app) => app.server.emit('clientError', error, socket)),
+    )
+    await once(server.listen({ host, port, exclusive: true }), 'listening')
+    this.#servers.push(server)
+    if (tls !== undefined) this.#stops.push(tls.follow(server as unknown as TlsServer))
+    return server.address() as AddressInfo
+  }
+
+  #withApp(socket: Duplex, answer: (app: FastifyInstance) => void): void {
+    this.#app ??= this.#init.createApp()
+    this.#app.then(answer, (error: unknown) => {
+      this.#app = undefined
+      this.#init.log.error(`the monitoring service can not answer: ${errorLine(error)}`, error)
+      socket.destroy()
+    })
+  }
 }

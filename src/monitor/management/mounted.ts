@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createAccess } from '../access.ts'
 import { RequestHolders } from '../holders.ts'
 import { refuseEarly } from '../http.ts'
-import { createWebServer } from '../web-server.ts'
+import { createWebApp } from '../web-app.ts'
 import { type ManagementOptions, serveManagement } from './service.ts'
 
 export interface MountPlace {
@@ -39,8 +39,7 @@ export async function mountDashboard(
   options: MountOptions,
 ): Promise<MountedDashboard> {
   const access = createAccess({ ...options, ...PUBLIC })
-  // It never listens: it only routes.
-  const app = await createWebServer(refuseEarly({ access, cors: false }), undefined)
+  const app = await createWebApp(refuseEarly({ access, cors: false }))
   serveManagement(app, {
     ...options,
     ...PUBLIC,

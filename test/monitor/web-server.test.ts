@@ -1,0 +1,49 @@
+import { lookup } from 'node:dns/promises'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { fastify } from 'fastify'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { hostForUrl, silentLog } from '../../src/base/index.ts'
+import { WebServer } from '../../src/monitor/web-server.ts'
+
+async function listening(host = '127.0.0.1') {
+  const createApp = vi.fn(async () => {
+    const app = fastify().post('/', ({ body }) => body)
+    await app.ready()
+    return app
+  })
+  const server = new WebServer({ log: silentLog, tls: undefined, createApp })
+  const port = await server.listen(host, 0)
+  onTestFinished(() => server.close())
+  const echo = async (body: string, address = host) =>
+    (await fetch(`http://${hostForUrl(address)}:${port}`, { method: 'POST', body })).text()
+  return { createApp, echo, port }
+}
+
+describe('the web server of the monitoring service', () => {
+  it('makes its app once, for the first requests, and loses none of their bodies', async () => {
+    const { createApp, echo } = await listening()
+    expect(createApp).not.toHaveBeenCalled()
+    expect(await Promise.all([echo('oak'), echo('elm')])).toEqual(['oak', 'elm'])
+    expect(createApp).toHaveBeenCalledOnce()
+  })
+
+  it('ends the connection if the app can not be made, and tries again for the next request', async () => {
+    const { createApp, echo } = await listening()
+    createApp.mockRejectedValueOnce(new Error('too many open files'))
+    await expect(echo('oak')).rejects.toThrow()
+    expect(await echo('elm')).toBe('elm')
+  })
+
+  it('answers with JSON if the first thing it reads is not HTTP', async () => {
+    const { port } = await listening()
+    const socket = connect(port, '127.0.0.1')
+    socket.write('hello\r\n\r\n')
+    expect(await text(socket)).toMatch(/^HTTP\/1.1 400 .*"statusCode":400\}$/s)
+  })
+
+  it('listens on the IPv4 address of localhost, whichever address the name gives first', async () => {
+    const { echo } = await listening('localhost')
+    expect(await echo('oak', (await lookup('localhost', 4)).address)).toBe('oak')
+  })
+})
