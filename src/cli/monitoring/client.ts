@@ -5,10 +5,12 @@
  * should not load a whole HTTP stack. An answer with an error status is returned like any other. Errors are thrown only where there is no
  * valid answer; they say which URL, what happened and what to do.
  */
-import { request as requestHttp } from 'node:http'
-import { request as requestHttps } from 'node:https'
 import { parsedObject } from '../../base/index.ts'
 import { CommandFailure } from '../output/outcome.ts'
+
+// An import of node:http also loads the client behind `fetch`, which takes 20 ms.
+const { request: requestHttp } = process.getBuiltinModule('node:http')
+const { request: requestHttps } = process.getBuiltinModule('node:https')
 
 export interface MonitorAnswer {
   /** The requested URL, for people: a long one is cut. */

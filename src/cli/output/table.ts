@@ -1,8 +1,10 @@
 /** Tables and colours for people. Colours only where standard output is a terminal; what is painted or stands in a cell is escaped here. */
-import Table from 'cli-table3'
+import { createRequire } from 'node:module'
 import { createColors } from 'picocolors'
 import { printable } from './lines.ts'
 import { isDecorated } from './outcome.ts'
+
+const require = createRequire(import.meta.url)
 
 type Paint = (text: string) => string
 
@@ -34,6 +36,8 @@ export interface TableContent {
 
 /** Lines of a table, without a newline at the end. */
 export function tableText({ head, rows, title }: TableContent): string {
+  // Most commands draw no table, and the library is eleven modules.
+  const Table: typeof import('cli-table3') = require('cli-table3')
   const table = new Table({ head: head.map(colors.bold), style: { head: [], border: [] } })
   // The library takes minutes to draw a cell of a thousand lines. So each line is a row, and the borders between them are taken out.
   const parts = rows.map(linesOfRow)

@@ -1,12 +1,14 @@
 /** How sources reach the outside world: HTTP, the DNS and files. Everything is bounded, in time and in size. */
 import { lookup, Resolver } from 'node:dns/promises'
-import { request as requestHttp } from 'node:http'
-import { request as requestHttps } from 'node:https'
 import { isIP } from 'node:net'
 import { describeThrown, hostForUrl } from '../../base/index.ts'
 import { FileError, readTextFile } from '../../files/index.ts'
 import { SourceError } from './source.ts'
 import { type SrvRecord, srvOverTcp } from './srv-over-tcp.ts'
+
+// An import of node:http also loads the client behind `fetch`, which takes 20 ms.
+const { request: requestHttp } = process.getBuiltinModule('node:http')
+const { request: requestHttps } = process.getBuiltinModule('node:https')
 
 export type SourceIo = typeof sourceIo
 

@@ -55,6 +55,8 @@ function contextOf(
 
 /** For the start of a node: also rejects certificates that are not valid now. @throws CertificateError */
 export async function proveTlsFiles(options: TlsOptions): Promise<void> {
+  // Most nodes have no files, and OpenSSL needs 4 ms for its first context.
+  if (Object.values(options).every((file) => file === undefined)) return
   await loadTlsMaterial(options, { isValidNow: true })
 }
 
