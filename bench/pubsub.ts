@@ -1,24 +1,36 @@
-/** One publisher, ten subscribers, each on a WebSocket connection of its own, all ten subscribed to the same wildcard pattern. */
+/** One publisher and its subscribers, each on a connection of its own and subscribed to the same wildcard pattern, beside a raw broadcaster and NATS. */
 import type { FanOutOperations } from './fan-out.ts'
+import { startNatsBroker } from './nats.ts'
 import type { BenchOptions } from './options.ts'
-import { measurePairs } from './pairs.ts'
+import { measurePairs, type PairOutcome } from './pairs.ts'
 import { PAYLOAD } from './payload.ts'
 import { startRecordingProxy } from './recording-proxy.ts'
 import { Report } from './report.ts'
-import { startRole } from './role.ts'
+import { type Role, startRole } from './role.ts'
 import type { NodeServer } from './roles/node-server.ts'
 import type { SubscribersInput } from './roles/node-subscribers.ts'
 import type { RawServerInput, RawWsServer } from './roles/raw-ws-server.ts'
 import type { RawSubscribersInput } from './roles/raw-ws-subscribers.ts'
 
 const SUBSCRIBERS = 10
-const IN_FLIGHT = 16
+const UNACKNOWLEDGED = 16
+const SUBSCRIBERS_BESIDE_NATS = [1, 10, 100]
+const UNDELIVERED = 64
 const WARM_UP_SECONDS = 2
 
-export async function benchPubsub({ runs, seconds }: BenchOptions): Promise<void> {
+export async function benchPubsub(options: BenchOptions): Promise<void> {
   const report = new Report('pubsub')
   const server = await startRole<NodeServer>(role('node-server'))
   const { ws } = await server.ask('endpoints', undefined)
+  await besideRaw(report, ws, options)
+  await besideNats(report, ws, options)
+  await server.stop()
+  report.print()
+}
+
+async function besideRaw(report: Report, ws: string, options: BenchOptions): Promise<void> {
+  const name = 'pubsub10_vs_raw_ws'
+  if (!name.includes(options.only ?? '')) return
   const frames = await recordFrames(ws)
   report.note(
     `publish frame ${frames.publication.length} bytes, notification ${frames.notification.length} bytes, acknowledgement ${frames.answer.length} bytes`,
@@ -38,25 +50,49 @@ export async function benchPubsub({ runs, seconds }: BenchOptions): Promise<void
   }
   const raw = await startRole<FanOutOperations>(role('raw-ws-subscribers'), rawInput)
 
-  for (const client of [ours, raw])
-    await client.ask('deliveries', { seconds: WARM_UP_SECONDS, inFlight: IN_FLIGHT })
-  const load = { seconds, inFlight: IN_FLIGHT }
+  const outcome = await compare(ours, raw, UNACKNOWLEDGED, options)
+  report.pair(name, 'deliveries/s', ['pubsub10_mpreg', 'pubsub10_raw_ws'], outcome, '>= 1.8')
+  await rawServer.stop()
+}
+
+async function besideNats(report: Report, ws: string, options: BenchOptions): Promise<void> {
+  const broker = await startNatsBroker()
+  if (broker === undefined) {
+    report.note('nats: skipped: no nats-server')
+    return
+  }
+  for (const subscribers of SUBSCRIBERS_BESIDE_NATS) {
+    const name = `pubsub${subscribers}`
+    if (!`${name}_vs_nats`.includes(options.only ?? '')) continue
+    const input: SubscribersInput = { url: ws, payload: PAYLOAD, subscribers }
+    const ours = await startRole<FanOutOperations>(role('node-window'), input)
+    const nats = await startRole<FanOutOperations>(role('nats-window'), {
+      ...input,
+      url: broker.url,
+    })
+    const outcome = await compare(ours, nats, UNDELIVERED, options)
+    const names = [`${name}_mpreg_beside_nats`, `${name}_nats`] as const
+    report.pair(`${name}_vs_nats`, 'deliveries/s', names, outcome, '>= 1.5')
+  }
+  await broker.stop()
+}
+
+/** Warms up, measures and stops the clients of both sides. */
+async function compare(
+  ours: Role<FanOutOperations>,
+  theirs: Role<FanOutOperations>,
+  inFlight: number,
+  { runs, seconds }: BenchOptions,
+): Promise<PairOutcome> {
+  for (const client of [ours, theirs])
+    await client.ask('deliveries', { seconds: WARM_UP_SECONDS, inFlight })
   const outcome = await measurePairs(
     runs,
-    () => ours.ask('deliveries', load),
-    () => raw.ask('deliveries', load),
+    () => ours.ask('deliveries', { seconds, inFlight }),
+    () => theirs.ask('deliveries', { seconds, inFlight }),
   )
-  report.pair(
-    'pubsub10_vs_raw_ws',
-    'deliveries/s',
-    ['pubsub10_mpreg', 'pubsub10_raw_ws'],
-    outcome,
-    '>= 0.8',
-  )
-
-  await Promise.all([ours.stop(), raw.stop()])
-  await Promise.all([server.stop(), rawServer.stop()])
-  report.print()
+  await Promise.all([ours.stop(), theirs.stop()])
+  return outcome
 }
 
 function role(name: string): URL {
