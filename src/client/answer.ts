@@ -2,6 +2,7 @@
 import {
   type MpregError,
   RawJson,
+  type RefusedRow,
   RPC_CODES,
   RpcError,
   remoteFailure,
@@ -24,6 +25,10 @@ export interface ResponseFrame {
   readonly u?: unknown
   readonly operation_id?: unknown
   readonly success?: unknown
+  /** In an acknowledgement: the node takes batches of publications. */
+  readonly batches?: unknown
+  /** In the acknowledgement of a batch. */
+  readonly refused?: readonly RefusedRow[]
   readonly intermediate_results?: readonly Readonly<Record<string, unknown>>[]
   readonly execution_summary?: Readonly<Record<string, unknown>> | null
   readonly trace?: unknown
@@ -50,6 +55,7 @@ export function outcomeOf(
   raisesFailures: boolean,
 ): unknown {
   if (kind === 'ack' || kind === 'upkeep') return isAccepted(frame)
+  if (kind === 'batch') return refusedRows(frame)
   if (kind === 'traced') return tracedOutcome(frame, text, raisesFailures)
   if (frame.error !== undefined && frame.error !== null) throw errorOf(kind, frame.error)
   const results = frame.r
@@ -74,6 +80,12 @@ function isAccepted({ error, success }: ResponseFrame): boolean {
   if (success === true) return true
   if (error === undefined || error === null) return false
   throw new OperationRefusedError(typeof error === 'string' ? error : error.message)
+}
+
+/** @throws OperationRefusedError when the node refused the whole batch */
+function refusedRows(frame: ResponseFrame): readonly RefusedRow[] {
+  if (!isAccepted(frame)) throw new OperationRefusedError('the node did not accept the messages')
+  return frame.refused ?? []
 }
 
 /** The text of the only result, or of all of them. */

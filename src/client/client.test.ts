@@ -537,12 +537,77 @@ describe('a publication', () => {
       reply_to: undefined,
       'x-mine': [null],
     })
+    await server.env.advance(0)
     void client.publish('t', 1)
     const headers = server.link
       .framesOf('pubsub-publish')
       .map((frame) => (frame.message as { headers: unknown }).headers)
     expect(headers).toEqual([{ priority: 3, 'x-mine': [null] }, {}])
     await server.env.advance(1)
+  })
+})
+
+describe('publications of one turn', () => {
+  const agree: Script = (frame, reply, link) => {
+    if (frame.batches !== true) return answer(frame, reply, link)
+    reply({ role: 'pubsub-ack', operation_id: frame.u, success: true, batches: true })
+  }
+  const publishThree = (client: Client) => [1, 2, 3].map((n) => watch(client.publish('t', n)))
+  const rolesIn = (link: Link) => link.frames.splice(0).map(({ role }) => role)
+  const SINGLE_FRAMES = Array(3).fill('pubsub-publish')
+
+  async function agreed(options?: Partial<ClientOptions>) {
+    const server = serverOf(agree)
+    const client = await server.connect(options)
+    publishThree(client)
+    await server.env.advance(1)
+    expect(rolesIn(server.link)).toEqual(SINGLE_FRAMES)
+    return { server, client }
+  }
+
+  it('travel as a batch once the node has agreed, ahead of a later call', async () => {
+    const { client, server } = await agreed()
+    const outcomes = publishThree(client)
+    void client.call('x')
+    expect(client.stats()).toMatchObject({ pending: 4, requestsSent: 7 })
+    await server.env.advance(1)
+    expect(rolesIn(server.link)).toEqual(['pubsub-publish-batch', 'rpc'])
+    expect(outcomes).toStrictEqual(Array(3).fill({ value: undefined }))
+    expect(client.stats().pending).toBe(0)
+  })
+
+  it('travel one by one on the next connection, whose node may know no batches', async () => {
+    const { client, server } = await agreed()
+    server.script = acknowledge
+    server.link.isDeaf = true
+    publishThree(client)
+    await server.env.advance(0)
+    await server.reconnect()
+    publishThree(client)
+    await server.env.advance(1)
+    expect(rolesIn(server.link)).toEqual([...SINGLE_FRAMES, ...SINGLE_FRAMES])
+  })
+
+  it('are sent before the client closes, and all fail without their answer', async () => {
+    const { client, server } = await agreed()
+    const outcomes = publishThree(client)
+    await client.close()
+    await server.env.advance(0)
+    expect(rolesIn(server.link)).toEqual(['pubsub-publish-batch'])
+    expect(outcomes).toEqual(Array(3).fill({ error: expect.any(ClientClosedError) }))
+  })
+
+  it('count one by one against pendingMax', async () => {
+    const { client, server } = await agreed({ pendingMax: 4 })
+    publishThree(client)
+    await server.env.advance(0)
+    const outcomes = publishThree(client)
+    await server.env.advance(1)
+    expect(outcomes.map(({ error }) => error instanceof TooManyPendingError)).toEqual([
+      false,
+      true,
+      true,
+    ])
   })
 })
 

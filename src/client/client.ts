@@ -25,11 +25,11 @@ import {
 } from '../transport/browser.ts'
 import {
   type CommandInit,
-  encodePublish,
   encodeRpcRequest,
   followedFrame,
   parseJson,
   type RawJson,
+  type Row,
   type WaitFor,
   type WaitTarget,
 } from '../wire/browser.ts'
@@ -47,20 +47,19 @@ import type {
 } from './api.ts'
 import type { CacheOptions } from './cache/cache-api.ts'
 import { encodeCall } from './call-frame.ts'
-import { checkCommands, checkFunctionName, checkName, checkOptions } from './check-options.ts'
+import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
 import { ClientBase, type SubscribeArguments } from './client-base.ts'
 import type { Moment } from './elapsed-time.ts'
 import {
   ClientClosedError,
   ConnectionLostError,
   NotConnectedError,
-  OperationRefusedError,
   OverloadedError,
   RequestTimeoutError,
   TooManyPendingError,
 } from './errors.ts'
 import { createFollowed, type Followed, type PartReceiver } from './followed-requests.ts'
-import { type MessageHeaders, presentHeaders } from './headers.ts'
+import type { MessageHeaders } from './headers.ts'
 import {
   MACHINE_REDIAL_MS,
   MachineSession,
@@ -69,16 +68,9 @@ import {
 } from './machine-session.ts'
 import { type CacheKind, type Kind, mayHaveRun, type Pending } from './pending-request.ts'
 import { NodeSubscriptions, type SubscriptionLink } from './topics/node-subscriptions.ts'
-import type { Subscription, SubscriptionRecord } from './topics/subscription.ts'
-import {
-  clientSpan,
-  endedWith,
-  freshContext,
-  publishSpan,
-  type TracedCall,
-  tracedCall,
-  traceHeaders,
-} from './traced-call.ts'
+import { type MessageIdentity, Publisher, type PublisherLink } from './topics/publisher.ts'
+import { messagesIn, type Subscription, type SubscriptionRecord } from './topics/subscription.ts'
+import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from './traced-call.ts'
 
 export const REQUEST_TIMEOUT_MS = 35_000
 /** How long an acknowledgement of publish, subscribe and unsubscribe may take. */
@@ -93,13 +85,6 @@ const HEARTBEAT_CHECK_MS = 10_000
  */
 const SILENT_CHECKS_MAX = 7
 const HEARTBEAT_PREFIX = 'heartbeat-'
-
-/** What identifies a message, wherever and however often it is published. */
-export interface MessageIdentity {
-  readonly messageId: string
-  readonly publisher: string
-  readonly timestamp: number
-}
 
 /**
  * Connects; rejects when the first attempt fails. Later losses are repaired in the background.
@@ -130,10 +115,13 @@ export class NodeClient extends ClientBase {
   readonly #pending = new TransientMap<Pending>()
   readonly #deadlines: DeadlineQueue<Pending>
   readonly #subscriptions: NodeSubscriptions
+  readonly #publisher: Publisher
   readonly #reconnector: Reconnector
   readonly #followed: Followed
   readonly #stopHeartbeat: () => void
   #connection: Connection | undefined
+  /** The node of the present connection takes batches of publications. */
+  #takesBatches = false
   /** Undefined: no answer has come from a process of a machine. */
   #machine: MachineSession | undefined
   #state: ClientState = 'connecting'
@@ -185,6 +173,7 @@ export class NodeClient extends ClientBase {
       ask: (u, text, kind) => this.#ask(u, text, kind, ACK_TIMEOUT_MS),
     }
     this.#subscriptions = new NodeSubscriptions(env, link, this.#id)
+    this.#publisher = this.#createPublisher()
     this.#followed = createFollowed({
       ...shared,
       url: options.url,
@@ -199,6 +188,27 @@ export class NodeClient extends ClientBase {
       },
     )
     this.#stopHeartbeat = timers.every(HEARTBEAT_CHECK_MS, () => this.#heartbeat())
+  }
+
+  #createPublisher(): Publisher {
+    const link: PublisherLink = {
+      ask: (u, text) => this.#ask(u, text, 'ack', ACK_TIMEOUT_MS),
+      takesBatch: (messages) =>
+        this.#takesBatches &&
+        this.#machine?.isHolding !== true &&
+        this.#waitingCount + messages <= (this.#options.pendingMax ?? PENDING_MAX),
+      askBatch: (u, text, messages) => {
+        if (!this.#sendQuietly(text)) return undefined
+        this.#requestsSent += messages
+        return this.#ask(u, undefined, 'batch', ACK_TIMEOUT_MS)
+      },
+    }
+    return new Publisher(this.#env, link, this.#id, this.#options.tracer)
+  }
+
+  /** Requests that wait for their answers. Each publication of a batch counts. */
+  get #waitingCount(): number {
+    return this.#pending.size + this.#publisher.surplus
   }
 
   get state(): ClientState {
@@ -224,6 +234,7 @@ export class NodeClient extends ClientBase {
   #connected(connection: Connection): ConnectionHandlers {
     const { clock } = this.#env
     this.#connection = connection
+    this.#takesBatches = false
     this.#connects++
     if (this.#log.debugOn)
       this.#log.debug(
@@ -319,6 +330,7 @@ export class NodeClient extends ClientBase {
     if (typeof frame !== 'object' || frame === null)
       this.#badFrame(`it is ${frame === null ? 'null' : `a ${typeof frame}`}`)
     else if (frame.role === 'pubsub-notification') this.#notified(frame)
+    else if (frame.role === 'pubsub-notification-batch') this.#notifiedOfBatch(frame)
     else this.#answered(frame, text)
   }
 
@@ -391,6 +403,7 @@ export class NodeClient extends ClientBase {
   }
 
   #end(cause: Error, closed?: CloseInfo): void {
+    this.#publisher.flush()
     this.#become('closed', cause)
     this.#stopHeartbeat()
     this.#reconnector.stop()
@@ -419,6 +432,7 @@ export class NodeClient extends ClientBase {
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<T> {
+    this.#publisher.flush()
     return new Promise<T>((resolve, reject) => {
       if (this.#state === 'closed')
         throw new ClientClosedError('the client is closed; connect again')
@@ -426,7 +440,7 @@ export class NodeClient extends ClientBase {
       if (this.#connection === undefined && this.#options.failFast === true)
         throw this.#notConnected('now')
       const max = this.#options.pendingMax ?? PENDING_MAX
-      if (this.#pending.size >= max && kind !== 'upkeep')
+      if (this.#waitingCount >= max && kind !== 'upkeep')
         throw new TooManyPendingError(
           `${max} requests wait for answers already; await some of them first`,
         )
@@ -493,6 +507,7 @@ export class NodeClient extends ClientBase {
     const id = frame.role === 'pubsub-ack' ? (frame.operation_id ?? frame.u) : frame.u
     const pending = typeof id === 'string' ? this.#pending.get(id) : undefined
     if (frame.machine === true && this.#machine === undefined) this.#startMachineSession()
+    if (frame.batches === true) this.#takesBatches = true
     if (pending === undefined) {
       if (this.#machine?.receive(frame)) return
       if (frame.role === 'rpc-parts' && this.#followed.reported(frame, text.length)) return
@@ -705,35 +720,13 @@ export class NodeClient extends ClientBase {
   }
 
   /** @param identity of a message that may have been published before; by default it is a new one */
-  async publish(
+  publish(
     topic: string,
     payload: unknown,
-    headers: MessageHeaders = {},
+    headers?: MessageHeaders,
     identity?: MessageIdentity,
   ): Promise<void> {
-    checkName('a topic', topic)
-    const { clock, random } = this.#env
-    const u = random.ulid()
-    const { messageId, publisher, timestamp } = identity ?? {
-      timestamp: clock.wall(),
-      messageId: random.ulid(),
-      publisher: this.#id,
-    }
-    const span = publishSpan(this.#options.tracer, topic)
-    const given = presentHeaders(
-      span === undefined ? headers : { ...traceHeaders(span.context), ...headers },
-    )
-    const text = encodePublish(u, {
-      topic,
-      payload,
-      timestamp,
-      messageId,
-      publisher,
-      headers: given,
-    })
-    const accepted = await endedWith(span, this.#ask<boolean>(u, text, 'ack', ACK_TIMEOUT_MS))
-    if (!accepted)
-      throw new OperationRefusedError(`the node did not accept the message on '${topic}'`)
+    return this.#publisher.publish(topic, payload, headers, identity)
   }
 
   addSubscription(...given: SubscribeArguments): Promise<Subscription> {
@@ -760,6 +753,24 @@ export class NodeClient extends ClientBase {
     }
   }
 
+  #notifiedOfBatch(frame: ResponseFrame & { subscription_id?: unknown; rows?: unknown }): void {
+    const record = this.#subscriptions.find(frame.subscription_id)
+    const { rows } = frame
+    if (record === undefined || !Array.isArray(rows) || !rows.every(Array.isArray)) {
+      this.#framesIgnored++
+      return
+    }
+    for (const message of messagesIn(rows as unknown as Row[])) {
+      this.#messagesReceived++
+      try {
+        const outcome = record.acceptMessage(message)
+        if (outcome !== undefined) this.#watch(subscriberOf(record), outcome)
+      } catch (error) {
+        this.#callbackFailed(subscriberOf(record), error)
+      }
+    }
+  }
+
   /** An idle client sends a harmless request: it shows the node that the client is alive, and the answer shows the client that the node is. */
   #heartbeat(): void {
     const connection = this.#connection
@@ -775,15 +786,19 @@ export class NodeClient extends ClientBase {
     }
   }
 
-  #sendQuietly(text: string): void {
-    if (this.#connection?.send(text)) this.#lastSentMs = this.#env.clock.monotonic()
+  /** Sends a frame outside the table of requests. False: there is no open connection. */
+  #sendQuietly(text: string): boolean {
+    this.#publisher.flush()
+    if (!this.#connection?.send(text)) return false
+    this.#lastSentMs = this.#env.clock.monotonic()
+    return true
   }
 
   stats(): ClientStats {
     return {
       clientId: this.#id,
       state: this.#state,
-      pending: this.#pending.size,
+      pending: this.#waitingCount,
       subscriptions: this.#subscriptions.size,
       requestsSent: this.#requestsSent,
       messagesReceived: this.#messagesReceived,

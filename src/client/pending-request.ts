@@ -9,9 +9,18 @@ import {
 
 /**
  * How a response is handled. `upkeep` is an acknowledgement of the client's own housekeeping on one connection: it means nothing on the next one,
- * and must not fail because the owner has too many requests under way.
+ * and must not fail because the owner has too many requests under way. `batch` is the acknowledgement of several publications.
  */
-export type Kind = 'value' | 'raw' | 'traced' | 'results' | 'full' | 'ack' | 'upkeep' | CacheKind
+export type Kind =
+  | 'value'
+  | 'raw'
+  | 'traced'
+  | 'results'
+  | 'full'
+  | 'ack'
+  | 'batch'
+  | 'upkeep'
+  | CacheKind
 
 /** Answers of a cache: the bare value, many of them, the parsed frame, or its parts as text. */
 export type CacheKind = 'cached' | 'cachedMany' | 'cache' | 'cacheRaw'

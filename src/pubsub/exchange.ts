@@ -66,6 +66,7 @@ function sizeProblem(noun: 'topic' | 'pattern', text: string): string | undefine
   if (text.length > TOPIC_CHARACTERS_MAX) {
     return `the ${noun} has ${text.length} characters and at most ${TOPIC_CHARACTERS_MAX} are allowed; use a shorter ${noun}`
   }
+  if (text.length < SEGMENTS_MAX) return undefined
   const segments = text.split('.').length
   if (segments > SEGMENTS_MAX) {
     return `the ${noun} has ${segments} segments and at most ${SEGMENTS_MAX} are allowed; use a ${noun} with fewer dots`

@@ -17,11 +17,24 @@ export {
   RpcError,
 } from './errors.ts'
 export {
+  BATCH_CHARACTERS_MAX,
+  encodePublishBatch,
+  offeringBatches,
+  type RefusedRow,
+  type Row,
+} from './pubsub/batch-client.ts'
+export {
   encodePresenceWatch,
   presenceJoinEncoder,
   type SubscribeEncoder,
 } from './pubsub/presence-client.ts'
-export { encodePublish, encodeSubscribe, encodeUnsubscribe } from './pubsub/pubsub-client.ts'
+export {
+  encodePublish,
+  encodeSubscribe,
+  encodeUnsubscribe,
+  type MessageParts,
+  NO_HEADERS_TEXT,
+} from './pubsub/pubsub-client.ts'
 export {
   followCancel,
   followedFrame,

@@ -16,7 +16,7 @@ import { RpcError } from '../../wire/browser.ts'
 import type { CallOptions, Dial, Functions, RequestOptions, Response } from '../api.ts'
 import type { CacheOptions } from '../cache/cache-api.ts'
 import { checkCommands, checkFunctionName, checkName, checkOptions } from '../check-options.ts'
-import { type MessageIdentity, type NodeClient, REQUEST_TIMEOUT_MS } from '../client.ts'
+import { type NodeClient, REQUEST_TIMEOUT_MS } from '../client.ts'
 import { ClientBase, type SubscribeArguments } from '../client-base.ts'
 import {
   ClientClosedError,
@@ -32,6 +32,7 @@ import type { PartReceiver } from '../followed-requests.ts'
 import type { MessageHeaders } from '../headers.ts'
 import { repetitions } from '../machine-session.ts'
 import type { CacheKind } from '../pending-request.ts'
+import type { MessageIdentity } from '../topics/publisher.ts'
 import type { Subscription } from '../topics/subscription.ts'
 import type {
   ClusterCallOptions,

@@ -4,7 +4,7 @@
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
-import { encodeUnsubscribe } from '../../wire/browser.ts'
+import { encodeUnsubscribe, offeringBatches } from '../../wire/browser.ts'
 import type { Moment } from '../elapsed-time.ts'
 import { isPassing, OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import {
@@ -106,7 +106,7 @@ export class NodeSubscriptions {
         getBacklog: backlogSeconds > 0,
         backlogSeconds: Math.ceil(backlogSeconds),
       })
-      if (!(await this.#link.ask(u, text, kind)))
+      if (!(await this.#link.ask(u, offeringBatches(text), kind)))
         throw new OperationRefusedError(
           `the node refused the subscription to ${record.patterns.join(', ')}`,
         )

@@ -1,7 +1,8 @@
 /** The client's record of a subscription: what to request again after a reconnect, and which messages were seen already. */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
-import { encodeSubscribe, type SubscribeEncoder } from '../../wire/browser.ts'
+import { encodeSubscribe, type Row, type SubscribeEncoder } from '../../wire/browser.ts'
 import { type Moment, secondsSince } from '../elapsed-time.ts'
+import { SeenIds } from './seen-ids.ts'
 
 export interface Message {
   readonly topic: string
@@ -40,7 +41,7 @@ export interface Subscription {
   unsubscribe(): Promise<void>
 }
 
-/** Message ids remembered, since nodes may deliver a message more than once. */
+/** Message ids that a subscription remembers. */
 const SEEN_MAX = 1000
 /** After a reconnect, a replay reaches back this much further than the gap, since clocks differ. */
 const BACKLOG_MARGIN_SECONDS = 5
@@ -60,7 +61,7 @@ export class SubscriptionRecord {
   readonly #backlogSeconds: number
   readonly #receive: (message: Message) => void
   readonly #onEnd: ((cause: Error) => void) | undefined
-  readonly #seen = new Set<string>()
+  readonly #seen = new SeenIds(SEEN_MAX)
 
   constructor(
     patterns: string | readonly string[],
@@ -88,7 +89,7 @@ export class SubscriptionRecord {
   /** Passes on a message as it came, unless it was seen before. Returns what the receiver returns, throws what it throws. */
   accept(wire: Readonly<Record<string, unknown>>): unknown {
     const { message_id: messageId } = wire
-    if (typeof messageId === 'string' && !this.#isNew(messageId)) return undefined
+    if (typeof messageId === 'string' && !this.#seen.add(messageId)) return undefined
     return this.#hand({
       topic: wire.topic as string,
       payload: wire.payload,
@@ -101,14 +102,7 @@ export class SubscriptionRecord {
 
   /** The same for a message that the client has parsed already. */
   acceptMessage(message: Message): unknown {
-    return this.#isNew(message.messageId) ? this.#hand(message) : undefined
-  }
-
-  #isNew(messageId: string): boolean {
-    if (this.#seen.has(messageId)) return false
-    this.#seen.add(messageId)
-    if (this.#seen.size > SEEN_MAX) this.#seen.delete(this.#seen.values().next().value as string)
-    return true
+    return this.#seen.add(message.messageId) ? this.#hand(message) : undefined
   }
 
   #hand(message: Message): unknown {
@@ -120,6 +114,22 @@ export class SubscriptionRecord {
     this.ended = true
     return cause === undefined ? undefined : this.#onEnd?.(cause)
   }
+}
+
+/** The messages of a batch. Its first row has all members but the headers. */
+export function messagesIn(rows: readonly Row[]): Message[] {
+  const messages: Message[] = []
+  let timestamp = 0
+  let topic = ''
+  let publisher = ''
+  for (const row of rows) {
+    timestamp = row[2] ?? timestamp
+    topic = row[3] ?? topic
+    publisher = row[4] ?? publisher
+    const headers = row[5] ?? {}
+    messages.push({ topic, payload: row[1], timestamp, messageId: row[0], publisher, headers })
+  }
+  return messages
 }
 
 export type Inbox = ReturnType<typeof createInbox>

@@ -20,15 +20,19 @@ import {
 } from '../../transport/index.ts'
 import type { Visibility } from '../../visibility/index.ts'
 import {
+  BATCH_LIMIT_BYTES,
   decodePresenceJoin,
   decodePresenceWatch,
   decodePublish,
+  decodePublishBatch,
   decodeRpcRequest,
   decodeSubscribe,
   decodeUnsubscribe,
   encodeAck,
+  encodeBatchAck,
   encodeJson,
   encodeNotification,
+  encodeNotificationBatch,
   encodeRpcError,
   errorLine,
   type Frame,
@@ -36,7 +40,9 @@ import {
   glanceAtFrame,
   type Message,
   notificationTail,
+  offeringBatches,
   parseFrame,
+  type RefusedRow,
   RPC_CODES,
   RpcError,
   type Subscription,
@@ -47,6 +53,7 @@ import type { Systems } from '../wiring/systems.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
 import type { AdmittedRequests } from './admitted-requests.ts'
 import { SubscriptionError } from './in-process-subscriptions.ts'
+import type { BatchReceiver, NotificationBatches, OpenBatch } from './notification-batches.ts'
 import type { Publications } from './publications.ts'
 import { Replay } from './replay.ts'
 import type { SessionRecords } from './session-records.ts'
@@ -57,6 +64,7 @@ export interface SessionDeps {
   readonly settings: Settings
   readonly exchange: Exchange
   readonly publications: Publications
+  readonly batches: NotificationBatches
   readonly visibility: Pick<Visibility, 'rights' | 'viewers'>
   /** What systems do with frames of clients, by role. */
   readonly roles: Systems['roles']
@@ -90,17 +98,20 @@ const PEER_ROLES: ReadonlySet<unknown> = new Set([
 const REPLAY_BUFFER_BYTES = 256 * 1024
 const REPLAY_PAUSE_MS = 5
 
-export class Session implements ConnectionHandlers, Subscriber, RequestSource {
+export class Session implements ConnectionHandlers, Subscriber, RequestSource, BatchReceiver {
   readonly connection: Connection
   readonly inFlight = new LinkedList<object>()
   readonly connectedAt: number
   /** Takes the calls of a client, where the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
+  openBatch: OpenBatch | undefined
   readonly #deps: SessionDeps
   #caller: Caller
   #peer: AcceptedPeer | undefined
   /** The caller is that of a link. */
   #isNode = false
+  /** The client has offered to take notifications in batches. */
+  #takesBatches = false
   #tails: Map<string, { readonly id: string }> | undefined
   #replays: Map<string, Replay> | undefined
   /** Limits the answers to invalid frames; made for the first one. */
@@ -172,6 +183,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     // The close takes a moment: until then, a request that waits could still get a message of a queue.
     this.#deps.fabric.requests.abandon(this)
     this.machineCalls?.close()
+    this.#deps.batches.flush()
     this.connection.close(CLOSE_POLICY_VIOLATION, reason)
   }
 
@@ -194,6 +206,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         break
       case 'pubsub-publish':
         this.#publish(frame, text)
+        break
+      case 'pubsub-publish-batch':
+        this.#publishBatch(frame, text)
         break
       case 'pubsub-subscribe':
       case 'presence-join':
@@ -287,7 +302,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   deliver(message: Message, subscription: Subscription): void {
     const replay = this.#replays?.get(subscription.subscriptionId)
     if (replay === undefined) {
-      this.#notify(message, subscription, 'live')
+      if (this.#takesBatches) this.#deps.batches.add(this, message, subscription)
+      else this.notify(message, subscription, 'live')
       return
     }
     if (replay.addLive(message, this.#deps.settings.sendBufferBytesMax)) return
@@ -311,6 +327,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     const { subscription } = replay
     // Ended, or replaced by a subscription of the same id.
     if (this.#replays?.get(subscription.subscriptionId) !== replay) return
+    this.#deps.batches.flush()
     while (!replay.isDone) {
       if (!this.connection.isOpen) return
       if (this.connection.bufferedBytes > REPLAY_BUFFER_BYTES) {
@@ -318,7 +335,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         return
       }
       const { message, origin } = replay.next()
-      this.#notify(message, subscription, origin)
+      this.notify(message, subscription, origin)
     }
     this.#replays.delete(subscription.subscriptionId)
   }
@@ -347,6 +364,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   answer(u: string, text: string): void {
     const { log } = this.#deps.records
     if (log.debugOn) log.debug(`request answered u=${u} to=${this.label} characters=${text.length}`)
+    this.#deps.batches.flush()
     try {
       this.connection.send(text)
     } catch (error) {
@@ -367,6 +385,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /** Sends what is small by nature; a connection whose limit is smaller still gets nothing. */
   #send(text: string): void {
+    this.#deps.batches.flush()
     try {
       this.connection.send(text)
     } catch (error) {
@@ -380,10 +399,37 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     records.counters.publish++
     try {
       const { message, u } = decodePublish(frame, text)
-      publications.publish(message, this.caller, () => this.#send(encodeAck(u, true, null)))
+      const ack = encodeAck(u, true, null)
+      const answer = this.#agreesToBatches(frame) ? offeringBatches(ack) : ack
+      publications.publish(message, this.caller, () => this.#send(answer))
     } catch (error) {
       this.#refuseOperation(frame, error)
     }
+  }
+
+  #publishBatch(frame: Frame, text: string): void {
+    const { publications, records } = this.#deps
+    try {
+      const { messages, u } = decodePublishBatch(frame, text)
+      const refused: RefusedRow[] = []
+      records.counters.publish += messages.length
+      messages.forEach((message, index) => {
+        try {
+          if (message instanceof FrameError) throw message
+          publications.publish(message, this.caller)
+        } catch (error) {
+          refused.push([index, this.#reasonOf(error)])
+        }
+      })
+      this.#send(encodeBatchAck(u, refused))
+    } catch (error) {
+      this.#refuseOperation(frame, error)
+    }
+  }
+
+  /** Whether a frame offers batches, and the largest batch fits into a message. */
+  #agreesToBatches(frame: Frame): boolean {
+    return frame.batches === true && this.#deps.settings.clientMessageBytesMax >= BATCH_LIMIT_BYTES
   }
 
   #subscribe(frame: Frame, text: string): void {
@@ -403,6 +449,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         this.#send(encodeAck(u, false, outcome.error))
         return
       }
+      this.#takesBatches ||= this.#agreesToBatches(frame)
       const missed = subscription.getBacklog ? exchange.backlogFor(this, subscription) : []
       const synced = fabric.synced()
       if (synced === undefined) {
@@ -439,6 +486,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       const tail = notificationTail(id)
       let isFirst = true
       fabric.presence.watchFor(this, id, topic, (report) => {
+        this.#deps.batches.flush()
         try {
           this.connection.send(encodeNotification(report, tail, 'live'))
           if (isFirst) this.#send(encodeAck(u, true, null))
@@ -463,24 +511,36 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       const { u, subscriptionId } = decodeUnsubscribe(frame)
       const known =
         exchange.unsubscribe(this, subscriptionId) || fabric.presence.unwatch(this, subscriptionId)
-      this.#tails?.delete(subscriptionId)
       this.#replays?.delete(subscriptionId)
       this.#send(encodeAck(u, known, null))
+      this.#tails?.delete(subscriptionId)
       records.subscribed(known)
     } catch (error) {
       this.#refuseOperation(frame, error)
     }
   }
 
-  #notify(message: Message, subscription: Subscription, origin: 'live' | 'backlog'): void {
+  notify(message: Message, subscription: Subscription, origin: 'live' | 'backlog'): void {
+    this.#sendNotification(encodeNotification(message, this.#tailOf(subscription), origin))
+  }
+
+  notifyOfBatch(rows: string, subscription: Subscription): void {
+    this.#sendNotification(encodeNotificationBatch(rows, this.#tailOf(subscription)))
+  }
+
+  #tailOf({ subscriptionId }: Subscription): { readonly id: string } {
     this.#tails ??= new Map()
-    let tail = this.#tails.get(subscription.subscriptionId)
+    let tail = this.#tails.get(subscriptionId)
     if (tail === undefined) {
-      tail = notificationTail(subscription.subscriptionId)
-      this.#tails.set(subscription.subscriptionId, tail)
+      tail = notificationTail(subscriptionId)
+      this.#tails.set(subscriptionId, tail)
     }
+    return tail
+  }
+
+  #sendNotification(text: string): void {
     try {
-      this.connection.send(encodeNotification(message, tail, origin))
+      this.connection.send(text)
     } catch (error) {
       this.#warnOnce('notification', `notification to ${this.label} left out: ${errorLine(error)}`)
     }
@@ -518,18 +578,18 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /** Answers a publish, subscribe or unsubscribe frame that was not carried out. */
   #refuseOperation(frame: Frame, error: unknown): void {
-    if (error instanceof RpcError) {
-      this.#send(encodeAck(idOf(frame.u), false, String(error.details ?? error.message)))
-      return
-    }
-    if (error instanceof SubscriptionError) {
-      this.#send(encodeAck(idOf(frame.u), false, error.message))
-      return
-    }
+    const reason = this.#reasonOf(error)
+    if (error instanceof FrameError && !this.#mayAnswerError()) return
+    this.#send(encodeAck(idOf(frame.u), false, reason))
+  }
+
+  /** Why an operation was not carried out, for its acknowledgement. Counts and logs what no rule of the node explains. */
+  #reasonOf(error: unknown): string {
+    if (error instanceof RpcError) return String(error.details ?? error.message)
+    if (error instanceof SubscriptionError) return error.message
     const line = errorLine(error)
     this.#countMalformed(line)
-    if (error instanceof FrameError && !this.#mayAnswerError()) return
-    this.#send(encodeAck(idOf(frame.u), false, line))
+    return line
   }
 
   /** Limits error answers to a client that keeps sending invalid frames. */

@@ -31,6 +31,7 @@ import { AdmittedRequests } from '../sessions/admitted-requests.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
 import { CLIENT_ROLES, DialedSessions } from '../sessions/dialed-sessions.ts'
 import { FabricMessages } from '../sessions/fabric-messages.ts'
+import { NotificationBatches } from '../sessions/notification-batches.ts'
 import { Session, type SessionDeps } from '../sessions/session.ts'
 import type { NodeTokens } from '../tokens/node-tokens.ts'
 import { tokensSystem } from '../tokens/system.ts'
@@ -210,6 +211,7 @@ export class RunningFabric {
       settings,
       exchange,
       publications,
+      batches: new NotificationBatches(),
       visibility,
       roles: systems.roles,
       records: sessionRecords,

@@ -1,5 +1,12 @@
 /** The client's half of publish/subscribe: frames as text. Knows no validator, so that it also runs in a browser. */
-import { encodeJson, encodeMembers, float, floatText, isPrintedAsFloat } from '../codec/json.ts'
+import {
+  encodeJson,
+  encodeMembers,
+  float,
+  floatText,
+  isPrintedAsFloat,
+  quoted,
+} from '../codec/json.ts'
 
 export interface MessageInit {
   readonly topic: string
@@ -26,8 +33,31 @@ export function encodeMessage(init: MessageInit): string {
   })
 }
 
-export function encodePublish(u: string, init: MessageInit): string {
-  return `{"role":"pubsub-publish","message":${encodeMessage(init)},"u":"${u}"}`
+/** A message whose payload and headers are encoded already. */
+export interface MessageParts {
+  readonly topic: string
+  /** Unix seconds. */
+  readonly timestamp: number
+  readonly messageId: string
+  readonly publisher: string
+  readonly payloadText: string
+  readonly headersText: string
+}
+
+export const NO_HEADERS_TEXT = '{}'
+
+/** The same text as that of {@link encodeMessage}, joined from pieces. */
+export function messageText(parts: MessageParts): string {
+  return `{"topic":${quoted(parts.topic)},"payload":${parts.payloadText},"timestamp":${floatText(parts.timestamp)},"message_id":${quoted(parts.messageId)},"publisher":${quoted(parts.publisher)},"headers":${parts.headersText},"routing_path":null,"current_hop":null}`
+}
+
+/** Where the payload begins in {@link messageText}. */
+export function payloadStart(topic: string): number {
+  return '{"topic":,"payload":'.length + quoted(topic).length
+}
+
+export function encodePublish(u: string, parts: MessageParts): string {
+  return `{"role":"pubsub-publish","message":${messageText(parts)},"u":"${u}"}`
 }
 
 export interface SubscribeInit {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ackFrame, notificationFrame } from '../../../test/support/answer-frames.ts'
-import { sliceAt } from '../codec/json.ts'
+import { encodeJson, sliceAt } from '../codec/json.ts'
 import {
   decodePublish,
   decodeSubscribe,
@@ -82,7 +82,11 @@ describe('publishing', () => {
           headers: fc.dictionary(name, fc.jsonValue()),
         }),
         (init) => {
-          const text = encodePublish('1', init)
+          const text = encodePublish('1', {
+            ...init,
+            payloadText: encodeJson(init.payload),
+            headersText: encodeJson(init.headers),
+          })
           const { message } = publish(text)
           expect(message).toEqual({
             topic: init.topic,

@@ -1,0 +1,185 @@
+/**
+ * The publications of a client. Those of one turn travel as a batch if the node takes batches, and each is still accepted or refused by itself.
+ *
+ * A single publication does not wait: the first one of a turn is sent at once, unless the previous turn had several. The client calls
+ * {@link Publisher.flush} before it sends anything else, so its frames keep their order.
+ */
+import type { Env, Tracer } from '../../base/index.ts'
+import {
+  BATCH_CHARACTERS_MAX,
+  encodeJson,
+  encodePublish,
+  encodePublishBatch,
+  type MessageParts,
+  NO_HEADERS_TEXT,
+  offeringBatches,
+  type RefusedRow,
+} from '../../wire/browser.ts'
+import { checkName } from '../check-options.ts'
+import { OperationRefusedError } from '../errors.ts'
+import { type MessageHeaders, presentHeaders } from '../headers.ts'
+import { endedWith, publishSpan, traceHeaders } from '../traced-call.ts'
+
+/** What identifies a message, wherever and however often it is published. */
+export interface MessageIdentity {
+  readonly messageId: string
+  readonly publisher: string
+  readonly timestamp: number
+}
+
+/** The connection of the client to its node. */
+export interface PublisherLink {
+  /** Sends a frame as soon as there is a connection, and resolves with its acknowledgement. */
+  ask(u: string, text: string): Promise<boolean>
+  /** Whether the present connection takes a batch of this many messages now. */
+  takesBatch(messages: number): boolean
+  /** Undefined: nothing was sent. A batch never waits for the next connection, whose node may not know batches. */
+  askBatch(u: string, text: string, messages: number): Promise<readonly RefusedRow[]> | undefined
+}
+
+/** A batch of this many messages is sent at once, so that the node works on it while the client encodes the next. */
+const MESSAGES_MAX = 32
+
+/** A message that waits for its acknowledgement. */
+class Publication implements MessageParts {
+  readonly topic: string
+  readonly timestamp: number
+  readonly messageId: string
+  readonly publisher: string
+  readonly payloadText: string
+  readonly headersText: string
+  readonly outcome = Promise.withResolvers<void>()
+
+  /** @throws EncodingError */
+  constructor(
+    topic: string,
+    payload: unknown,
+    headers: MessageHeaders | undefined,
+    identity: MessageIdentity,
+  ) {
+    this.topic = topic
+    this.timestamp = identity.timestamp
+    this.messageId = identity.messageId
+    this.publisher = identity.publisher
+    this.payloadText = encodeJson(payload)
+    this.headersText = headers === undefined ? NO_HEADERS_TEXT : encodeJson(presentHeaders(headers))
+  }
+
+  /** About as many as its row has. */
+  get characters(): number {
+    return this.payloadText.length + this.headersText.length + this.topic.length
+  }
+}
+
+export class Publisher {
+  readonly #env: Env
+  readonly #link: PublisherLink
+  /** The publisher's name in its messages. */
+  readonly #name: string
+  readonly #tracer: Tracer | undefined
+  #unsent: Publication[] = []
+  #unsentCharacters = 0
+  /** Publications of this turn. */
+  #added = 0
+  #hadSeveral = false
+  #surplus = 0
+
+  constructor(env: Env, link: PublisherLink, name: string, tracer: Tracer | undefined) {
+    this.#env = env
+    this.#link = link
+    this.#name = name
+    this.#tracer = tracer
+  }
+
+  /** Waiting publications that are no request of their own: the unsent ones, and all but one of each batch. */
+  get surplus(): number {
+    return this.#surplus + this.#unsent.length
+  }
+
+  publish(
+    topic: string,
+    payload: unknown,
+    headers: MessageHeaders | undefined,
+    identity: MessageIdentity = this.#newIdentity(),
+  ): Promise<void> {
+    try {
+      checkName('a topic', topic)
+      const span = publishSpan(this.#tracer, topic)
+      const all = span === undefined ? headers : { ...traceHeaders(span.context), ...headers }
+      const publication = new Publication(topic, payload, all, identity)
+      this.#add(publication)
+      return endedWith(span, publication.outcome.promise)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  /** Sends the collected publications now. */
+  flush(): void {
+    const publications = this.#unsent
+    if (publications.length === 0) return
+    this.#unsent = []
+    this.#unsentCharacters = 0
+    const areSeveral = publications.length > 1
+    if (areSeveral && this.#sendBatch(publications)) return
+    for (const publication of publications) this.#sendAlone(publication, areSeveral)
+  }
+
+  #newIdentity(): MessageIdentity {
+    const { clock, random } = this.#env
+    return { timestamp: clock.wall(), messageId: random.ulid(), publisher: this.#name }
+  }
+
+  #add(publication: Publication): void {
+    const { characters } = publication
+    if (this.#added++ === 0) queueMicrotask(this.#endTurn)
+    if (this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
+    this.#unsent.push(publication)
+    this.#unsentCharacters += characters
+    const isLone = this.#added === 1 && !this.#hadSeveral
+    if (isLone || this.#unsent.length === MESSAGES_MAX) this.flush()
+  }
+
+  readonly #endTurn = (): void => {
+    this.#hadSeveral = this.#added > 1
+    this.#added = 0
+    this.flush()
+  }
+
+  #sendAlone(publication: Publication, offersBatches: boolean): void {
+    const { outcome, topic } = publication
+    const u = this.#env.random.ulid()
+    const frame = encodePublish(u, publication)
+    this.#link.ask(u, offersBatches ? offeringBatches(frame) : frame).then((isAccepted) => {
+      if (isAccepted) outcome.resolve()
+      else
+        outcome.reject(
+          new OperationRefusedError(`the node did not accept the message on '${topic}'`),
+        )
+    }, outcome.reject)
+  }
+
+  /** False: nothing was sent. */
+  #sendBatch(publications: readonly Publication[]): boolean {
+    if (!this.#link.takesBatch(publications.length)) return false
+    const u = this.#env.random.ulid()
+    const answer = this.#link.askBatch(u, encodePublishBatch(u, publications), publications.length)
+    if (answer !== undefined) void this.#settle(publications, answer)
+    return answer !== undefined
+  }
+
+  async #settle(
+    publications: readonly Publication[],
+    answer: Promise<readonly RefusedRow[]>,
+  ): Promise<void> {
+    this.#surplus += publications.length - 1
+    try {
+      for (const [index, reason] of await answer)
+        publications[index]?.outcome.reject(new OperationRefusedError(reason))
+      for (const { outcome } of publications) outcome.resolve()
+    } catch (error) {
+      for (const { outcome } of publications) outcome.reject(error)
+    }
+    this.#surplus -= publications.length - 1
+  }
+}

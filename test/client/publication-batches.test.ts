@@ -1,0 +1,110 @@
+import { once } from 'node:events'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { WebSocket } from 'ws'
+import { type Client, connect, createNode, type Message, type Node } from '../../src/index.ts'
+
+async function startNode(clientMessageBytesMax?: number): Promise<Node> {
+  const settings = { monitoringEnabled: false, logLevel: 'CRITICAL' } as const
+  const node = await createNode({ ...settings, clientMessageBytesMax })
+  await node.start()
+  onTestFinished(() => node.stop())
+  return node
+}
+
+/** A client that has published enough at once to have agreed on batches. */
+async function busyClient(node: Node): Promise<Client> {
+  const client = await connect(node.url)
+  onTestFinished(() => client.close())
+  await Promise.all([1, 2, 3].map((n) => client.publish('elsewhere', n)))
+  return client
+}
+
+/** The roles of the frames that a plain WebSocket gets for a subscription while the node publishes four messages at once. */
+async function rolesFor(node: Node, offer: object): Promise<string[]> {
+  const socket = new WebSocket(node.url)
+  onTestFinished(() => socket.terminate())
+  await once(socket, 'open')
+  const patterns = [{ pattern: 'a' }]
+  const subscription = { subscription_id: 's', patterns, subscriber: 'me', created_at: 1 }
+  socket.send(JSON.stringify({ role: 'pubsub-subscribe', subscription, u: '1', ...offer }))
+  await once(socket, 'message')
+  const roles: string[] = []
+  socket.on('message', (data) => roles.push(JSON.parse(`${data}`).role))
+  for (const n of [1, 2, 3, 4]) node.publish('a', n)
+  socket.send(JSON.stringify({ role: 'pubsub-unsubscribe', subscription_id: 's', u: '2' }))
+  while (!roles.includes('pubsub-ack')) await once(socket, 'message')
+  return roles.slice(0, -1)
+}
+
+describe('many publications at once', () => {
+  it('reach a subscriber that offers batches in one, after a first that does not wait', async () => {
+    expect(await rolesFor(await startNode(), { batches: true })).toEqual([
+      'pubsub-notification',
+      'pubsub-notification-batch',
+    ])
+  })
+
+  it('reach any other subscriber one by one', async () => {
+    expect(await rolesFor(await startNode(), {})).toEqual(Array(4).fill('pubsub-notification'))
+  })
+
+  it('arrive whole and in order over all subscriptions, before their acknowledgement', async () => {
+    const client = await busyClient(await startNode())
+    const received: Message[] = []
+    for (const pattern of ['a.*', 'b.*'])
+      await client.subscribe(pattern, (one) => received.push(one))
+    const sent = Array.from({ length: 150 }, (_, n) => ({
+      topic: `${n % 50 < 40 ? 'a' : 'b'}.${n >> 2}`,
+      payload: n === 70 ? 'x'.repeat(50_000) : { n, big: 2n ** 60n },
+      headers: n % 7 === 0 ? { priority: n } : {},
+    }))
+    await Promise.all(
+      sent.map(({ headers, payload, topic }) => client.publish(topic, payload, headers)),
+    )
+    expect(received.map(({ headers, payload, topic }) => ({ topic, payload, headers }))).toEqual(
+      sent,
+    )
+    expect(new Set(received.map(({ publisher }) => publisher))).toEqual(
+      new Set([client.stats().clientId]),
+    )
+    expect(received.every(({ timestamp }) => timestamp > 1e9)).toBe(true)
+  })
+
+  it('give each subscriber only its own messages', async () => {
+    const node = await startNode()
+    const received = { a: [] as unknown[], b: [] as unknown[] }
+    const [one, other] = [await busyClient(node), await busyClient(node)]
+    await one.subscribe('a', ({ payload }) => received.a.push(payload))
+    await other.subscribe('b', ({ payload }) => received.b.push(payload))
+    await Promise.all([0, 1, 2, 3].map((n) => one.publish(n % 2 === 0 ? 'a' : 'b', n)))
+    await other.call('echo', 1)
+    expect(received).toEqual({ a: [0, 2], b: [1, 3] })
+  })
+
+  it('are refused one by one', async () => {
+    const client = await busyClient(await startNode())
+    const outcomes = await Promise.allSettled(
+      ['a', '.'.repeat(64), 'b'].map((topic) => client.publish(topic, 1)),
+    )
+    expect(outcomes).toMatchObject([
+      { status: 'fulfilled' },
+      { reason: { name: 'OperationRefusedError', message: expect.stringContaining('segments') } },
+      { status: 'fulfilled' },
+    ])
+  })
+
+  it('of a function arrive before its result', async () => {
+    const node = await startNode()
+    node.register('work', () => [1, 2, 3].map((n) => node.publish('step', n)))
+    const client = await busyClient(node)
+    const steps: unknown[] = []
+    await client.subscribe('step', ({ payload }) => steps.push(payload))
+    expect(await client.call('work').then(() => [...steps])).toEqual([1, 2, 3])
+  })
+
+  it('pass a node that takes only small messages', async () => {
+    const client = await busyClient(await startNode(2048))
+    await Promise.all(Array.from({ length: 20 }, () => client.publish('a', 'x'.repeat(1000))))
+    expect(client.stats().reconnects).toBe(0)
+  })
+})
