@@ -14,6 +14,7 @@ import type { QueueFault } from '../observability/faults.ts'
 import type { KnownConsumer } from '../observability/known-consumer.ts'
 import type { QueueFederation, RemoteSendInit } from '../remote/federation.ts'
 import type { GlobalSubscriptionInit } from '../remote/global-subscriptions.ts'
+import { roomWithin } from './frame-room.ts'
 import { createQueues, type Queues } from './queues.ts'
 
 /** The queues of this node, and the way to those of others. */
@@ -161,12 +162,4 @@ export function createNodeQueues(
     },
     discover: (pattern) => way()?.federation.directory.discover(pattern) ?? [],
   }
-}
-
-/** Of a frame, for what is around the messages in an answer. */
-const ENVELOPE_BYTES = 64 * 1024
-
-/** What a frame has room for besides its envelope, in whole bytes: nodes refuse others as `max_bytes`. */
-export function roomWithin(frameBytesMax: number): number {
-  return Math.floor(frameBytesMax - Math.min(ENVELOPE_BYTES, frameBytesMax / 4))
 }
