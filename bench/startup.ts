@@ -1,7 +1,6 @@
 /**
  * Start of a node from an installed package: `npm pack`, `npm install` of the result into an empty folder, then `mpreg server start` as a user
- * would type it, until the line with the node's URL is there. Beside it, a Node.js process that prints one line: what no program of
- * this runtime can go below.
+ * would type it, until it prints its URL. Beside it, a Node.js process that prints one line: what no program of this runtime can go below.
  */
 import { spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -10,6 +9,7 @@ import path from 'node:path'
 import { freePorts } from '../src/testing/free-ports.ts'
 import { installPackage, residentMb } from './installed.ts'
 import type { BenchOptions } from './options.ts'
+import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
 import { summarize } from './statistics.ts'
 
@@ -17,41 +17,63 @@ const root = path.resolve(import.meta.dirname, '..')
 /** A server that has said nothing after this long is not starting. */
 const START_TIMEOUT_MS = 20_000
 
-export async function benchStartup({ runs }: BenchOptions): Promise<void> {
+/** What the node prints at two moments of its start. */
+const MOMENTS = {
+  /** The log line of its listener: it accepts connections. */
+  startup: { sign: /\bwss?:\/\/\S+:\d+/, target: '<= 2.5' },
+  /** The line for scripts: its monitoring and all systems run. */
+  complete: { sign: /^MPREG_URL=/m, target: '' },
+} as const
+
+const BARE = ['-e', 'console.log("ready"); setInterval(() => {}, 1000)']
+
+export async function benchStartup({ beside, runs }: BenchOptions): Promise<void> {
   const report = new Report('startup')
   const folder = await mkdtemp(path.join(tmpdir(), 'mpreg-bench-'))
   try {
-    const command = path.join(await installPackage(root, folder), '..', '.bin', 'mpreg')
-    const [port] = await freePorts(1)
-    const args = ['server', 'start', '--port', String(port)]
-    // The first start fills the compile cache, as it does once on a user's machine.
-    const first = await start(command, args, /\bwss?:\/\/\S+:\d+/)
-    const starts: Started[] = []
-    const bare: Started[] = []
-    for (let i = 0; i < runs; i++) {
-      starts.push(await start(command, args, /\bwss?:\/\/\S+:\d+/))
-      bare.push(
-        await start(
-          process.execPath,
-          ['-e', 'console.log("ready"); setInterval(() => {}, 1000)'],
-          /ready/,
-        ),
+    await measure(report, await installPackage(root, path.join(folder, 'here')), runs, '')
+    if (beside !== undefined)
+      await measure(
+        report,
+        await installPackage(beside, path.join(folder, 'there')),
+        runs,
+        '_there',
       )
-    }
-    report.result('first_start', 'ms', summarize([first.ms]))
-    report.result('start_mpreg', 'ms', summarize(starts.map(({ ms }) => ms)))
-    report.result('start_node', 'ms', summarize(bare.map(({ ms }) => ms)))
-    report.result('rss_mpreg', 'MB', summarize(starts.map(({ rssMb }) => rssMb)))
-    report.result('rss_node', 'MB', summarize(bare.map(({ rssMb }) => rssMb)))
-    report.ratio(
-      'startup_vs_node',
-      summarize(starts.map(({ ms }, i) => ms / (bare[i] as Started).ms)),
-      '',
-    )
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
   report.print()
+}
+
+/** @param installed the folder of the package. @param suffix of the names in the report */
+async function measure(
+  report: Report,
+  installed: string,
+  runs: number,
+  suffix: string,
+): Promise<void> {
+  const command = path.join(installed, '..', '.bin', 'mpreg')
+  const [port] = await freePorts(1)
+  const args = ['server', 'start', '--port', String(port)]
+  // The first start fills the compile cache, as it does once on a user's machine.
+  const first = await start(command, args, MOMENTS.complete.sign)
+  report.result(`first_start${suffix}`, 'ms', summarize([first.ms]))
+  for (const [moment, { sign, target }] of Object.entries(MOMENTS)) {
+    const name = `${moment}${suffix}`
+    const memory = { mpreg: [] as number[], node: [] as number[] }
+    const noted = (side: keyof typeof memory, { ms, rssMb }: Started): number => {
+      memory[side].push(rssMb)
+      return ms
+    }
+    const outcome = await measurePairs(
+      runs,
+      async () => noted('mpreg', await start(command, args, sign)),
+      async () => noted('node', await start(process.execPath, BARE, /ready/)),
+    )
+    report.pair(`${name}_vs_node`, 'ms', [`${name}_mpreg`, `${name}_node`], outcome, target)
+    for (const [side, sizes] of Object.entries(memory))
+      report.result(`${name}_rss_${side}`, 'MB', summarize(sizes))
+  }
 }
 
 interface Started {
