@@ -7,7 +7,6 @@ import { rmSync } from 'node:fs'
 import path from 'node:path'
 import { root } from './bootstrap.mjs'
 import { documentSettings } from './document-settings.ts'
-import { inlineTypebox } from './inline-typebox.ts'
 import { joinModules } from './join-modules.ts'
 
 const dist = path.join(root, 'dist')
@@ -19,7 +18,6 @@ const run = (...args: string[]) =>
 let status = run(tsc, '--project', 'tsconfig.build.json')
 if (status === 0) {
   documentSettings(dist)
-  await inlineTypebox(dist)
   await joinModules(dist)
   status = run(path.join(root, 'scripts', 'build-page.mjs'))
 }

@@ -23,6 +23,7 @@ import { pathToFileURL } from 'node:url'
 import type { PluginContext } from 'rolldown'
 import { compileCache, pinnedNode, root, typeboxFile } from './bootstrap.mjs'
 import { inAscii } from './in-ascii.ts'
+import { NODE_MODULES } from './load-groups.ts'
 
 const CACHE = path.join(root, 'node_modules', '.cache')
 const PREFIX = 'sources-'
@@ -33,16 +34,9 @@ const KEPT_MS = 24 * 60 * 60_000
 const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
   client: ['src/client-node.ts'],
   command: ['src/cli/main.ts'],
-  node: [
-    'src/node/index.ts',
-    'src/node/monitoring/meters.ts',
-    'src/node/monitoring/node-monitoring.ts',
-    'src/node/persistence/running-persistence.ts',
-    'src/systems/commands/running-commands.ts',
-    'src/systems/discovery/running-discovery.ts',
-    'src/systems/dns/running-dns.ts',
-    'src/systems/queue/running-queues.ts',
-  ],
+  node: ['node/index', 'node/monitoring/node-monitoring', ...NODE_MODULES].map(
+    (name) => `src/${name}.ts`,
+  ),
   http: ['node_modules/fastify/fastify.js'],
 }
 
@@ -70,7 +64,12 @@ const APART = [
 /** Where the bundle of the present sources is, if it was made. */
 export function sourcesFolder(): string {
   const hash = createHash('sha256').update(root)
-  const files = ['package-lock.json', 'scripts/bundle-sources.ts', ...sourceFiles()]
+  const files = [
+    'package-lock.json',
+    'scripts/bundle-sources.ts',
+    'scripts/load-groups.ts',
+    ...sourceFiles(),
+  ]
   for (const file of files) hash.update(`\0${file}\0`).update(readFileSync(path.join(root, file)))
   return path.join(CACHE, `${PREFIX}${hash.digest('hex').slice(0, 16)}`)
 }
@@ -170,10 +169,7 @@ function loadedTogether(
   return together
 }
 
-/**
- * Fills the compile cache with the functions that a node runs at its start. Node.js stores a file there once, with the functions that the first
- * process ran, and that may be one that ran few.
- */
+/** Fills the compile cache with the files of a node, so that the first processes of the tests do not all compile them. */
 function compile(folder: string): void {
   const program = path.join(folder, 'first-start.js')
   writeFileSync(program, FIRST_START)

@@ -1,5 +1,5 @@
 /**
- * Makes one file of the schema library: `node scripts/bundle-typebox.ts`.
+ * Makes one file of the schema library, for a checkout: `node scripts/bundle-typebox.ts`.
  *
  * As published it is 709 modules, which cost a starting node 230 ms and 31 MB to load one by one; bundled and shaken it is 31 ms and 6 MB.
  */
@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
 import { root, typeboxFile } from './bootstrap.mjs'
 
-export async function bundleTypebox(file: string): Promise<void> {
+async function bundleTypebox(file: string): Promise<void> {
   const entry = path.join(path.dirname(file), 'typebox.entry.js')
   const bundle = await rolldown({
     input: entry,

@@ -8,6 +8,7 @@ import path from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { root } from './bootstrap.mjs'
 import { inAscii } from './in-ascii.ts'
+import { loadGroups } from './load-groups.ts'
 
 /** Stands for the place a module had before it was joined with others. */
 const PLACE = 'place-of:'
@@ -19,6 +20,17 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
 const FIRST = 'node-version.js'
 const FOR_BROWSERS = 'client/index'
 
+/**
+ * Libraries of which the package includes the parts that it uses, with the file of their licence. A starting node would load them as 730 modules.
+ * Those that read from the network stay dependencies, so that users can update them.
+ */
+const INCLUDED: Readonly<Record<string, string>> = {
+  '@noble/hashes': 'LICENSE',
+  commander: 'LICENSE',
+  'smol-toml': 'LICENSE',
+  typebox: 'license',
+}
+
 export async function joinModules(dist: string): Promise<void> {
   const modules = globSync('**/*.js', { cwd: dist, exclude: ['ui/**'] })
   // In dist/, which every build begins by removing: what a failed one left behind must not be published.
@@ -28,15 +40,25 @@ export async function joinModules(dist: string): Promise<void> {
   const bundle = await rolldown({
     input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
     platform: 'node',
-    external: (id) => path.basename(id) === FIRST || (!id.startsWith('.') && !path.isAbsolute(id)),
+    preserveEntrySignatures: 'allow-extension',
+    external: isLeftOut,
     plugins: [keepPlaces(dist)],
   })
+  const { output } = await bundle.generate()
+  const groups = loadGroups(
+    dist,
+    output.filter((file) => file.type === 'chunk'),
+  )
   await bundle.write({
     dir: joined,
     format: 'esm',
     comments: false,
     entryFileNames: '[name].js',
     chunkFileNames: 'parts/[name]-[hash].js',
+    codeSplitting: {
+      includeDependenciesRecursively: false,
+      groups: [{ debugName: 'programs', name: (id) => groups.get(id) ?? null }],
+    },
   })
   for (const name of globSync('**/*.js', { cwd: joined })) {
     const file = path.join(joined, name)
@@ -45,12 +67,25 @@ export async function joinModules(dist: string): Promise<void> {
   for (const name of modules) if (name !== FIRST) rmSync(path.join(dist, name))
   cpSync(joined, dist, { recursive: true })
   rmSync(joined, { recursive: true })
+  copyLicences(dist)
   for (const name of beginWithCheck) {
     const file = path.join(dist, `${name}.js`)
     writeFileSync(
       file,
       `import './${path.posix.relative(path.posix.dirname(name), FIRST)}'\n${readFileSync(file, 'utf8')}`,
     )
+  }
+}
+
+function isLeftOut(id: string): boolean {
+  if (id.startsWith('.') || path.isAbsolute(id)) return path.basename(id) === FIRST
+  return !Object.keys(INCLUDED).some((name) => id === name || id.startsWith(`${name}/`))
+}
+
+function copyLicences(dist: string): void {
+  for (const [name, licence] of Object.entries(INCLUDED)) {
+    const copy = path.join(dist, 'vendor', `${name.replace('/', '-')}.LICENSE`)
+    cpSync(path.join(root, 'node_modules', name, licence), copy)
   }
 }
 

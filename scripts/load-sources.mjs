@@ -1,6 +1,6 @@
 /**
- * Preloaded in a checkout, where the sources run as they are: has them load the schema library as the one file that the published package has
- * too, and takes their imports of each other at their word. To look each of them up on disk costs a starting node 100 ms.
+ * Preloaded in a checkout, where the sources run as they are: has them load the schema library as one file, and takes their imports of each other at
+ * their word. To look each of them up on disk costs a starting node 100 ms.
  *
  * Processes that tests start load them from the bundle of bundle-sources.ts, where there is one of the present sources.
  */

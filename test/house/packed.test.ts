@@ -83,6 +83,19 @@ console.log((await fetch(node.monitoringUrl + script)).headers.get('content-type
 await node.stop()
 `
 
+/** What a node with default settings has loaded once it runs. */
+const loading = `
+import { registerHooks } from 'node:module'
+
+const files = new Set()
+registerHooks({ load: (url, context, next) => (url.startsWith('file:') && files.add(url), next(url, context)) })
+const { createNode } = await import('mpreg')
+const node = await createNode({ port: 0, logLevel: 'ERROR' })
+await node.start()
+console.log(JSON.stringify({ files: [...files], builtIn: process.moduleLoadList }))
+await node.stop()
+`
+
 describe('the packed package', () => {
   let project: PackedProject
   beforeAll(() => {
@@ -104,6 +117,13 @@ describe('the packed package', () => {
     expect((await node(['entries.mjs'])).stdout).toBe(
       '[] true true 1\ntext/javascript; charset=utf-8\n',
     )
+  })
+
+  it('starts a node from few files, and without the web framework and the client behind fetch', async () => {
+    writeFileSync(path.join(project.folder, 'loading.mjs'), loading)
+    const { builtIn, files } = JSON.parse((await node(['loading.mjs'])).stdout)
+    expect(files.length).toBeLessThan(100)
+    expect([...files, ...builtIn].filter((name) => /fastify|undici/.test(name))).toEqual([])
   })
 
   it('has the help of each setting for editors', () => {
