@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
 
-const settings = { gossipInterval: 0.5, enableDefaultCache: true }
+const settings = { gossipInterval: 0.5, enableDefaultCache: true, cacheCapacityMb: 8 }
 const cacheMembers = [0, 1, 2].map((index) => `ws://n${index}:7000`)
 const identifiers = Array.from({ length: 12 }, (_, number) => number)
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
 
-const settings = { gossipInterval: 0.5, enableDefaultCache: true }
+const settings = { gossipInterval: 0.5, enableDefaultCache: true, cacheCapacityMb: 8 }
 
 describe('events of the caches of a fabric', () => {
   it('reach subscribers of all nodes once, whichever node decides about the entry', async () => {

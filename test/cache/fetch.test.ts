@@ -12,7 +12,7 @@ describe('a missing value that 1,000 callers on ten nodes ask for', () => {
     using fabric = await createTestFabric({
       nodes: NODES,
       seed: 1,
-      settings: { enableDefaultCache: true },
+      settings: { enableDefaultCache: true, cacheCapacityMb: 8 },
     })
     expect(await fabric.until(() => fabric.converged(), 60_000)).toBe(true)
     const cache = (index: number) => fabric.node(index).cache as NodeCache
@@ -78,7 +78,7 @@ describe('a missing value that 1,000 callers on ten nodes ask for', () => {
   it('is not kept if another node invalidates it while it is loaded', async () => {
     await using fabric = await createSocketFabric({
       nodes: 2,
-      settings: { enableDefaultCache: true },
+      settings: { enableDefaultCache: true, cacheCapacityMb: 8 },
     })
     await fabric.agreement()
     const [one, other] = [fabric.node(0).cache, fabric.node(1).cache] as [NodeCache, NodeCache]
@@ -109,7 +109,7 @@ describe('a value that changes at one node while another one loads it', () => {
     using fabric = await createTestFabric({
       nodes: 3,
       seed: 1,
-      settings: { gossipInterval: 0.5, enableDefaultCache: true },
+      settings: { gossipInterval: 0.5, enableDefaultCache: true, cacheCapacityMb: 8 },
     })
     await fabric.until(() => fabric.converged(), 10_000)
     const cache = (index: number) => fabric.node(index).cache as NodeCache

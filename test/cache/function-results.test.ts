@@ -16,7 +16,7 @@ describe('a function whose results are kept', () => {
       })
     await using fabric = await createSocketFabric({
       nodes: 2,
-      settings: { enableDefaultCache: true },
+      settings: { enableDefaultCache: true, cacheCapacityMb: 8 },
       prepare,
     })
     await fabric.agreement()
@@ -42,6 +42,7 @@ describe('a function whose results are kept', () => {
       monitoringEnabled: false,
       logLevel: 'CRITICAL',
       enableDefaultCache: true,
+      cacheCapacityMb: 8,
     })
     let isOpen = true
     let runs = 0

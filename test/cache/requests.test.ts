@@ -13,6 +13,7 @@ beforeEach(async () => {
     host: '127.0.0.1',
     port: 0,
     enableDefaultCache: true,
+    cacheCapacityMb: 8,
     logLevel: 'CRITICAL',
   })
   await node.start()

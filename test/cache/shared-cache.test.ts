@@ -4,7 +4,7 @@ import type { NodeCache } from '../../src/systems/cache/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 
 const key = { namespace: 'quotes', identifier: 'eurusd' }
-const settings = { gossipInterval: 0.5, enableDefaultCache: true }
+const settings = { gossipInterval: 0.5, enableDefaultCache: true, cacheCapacityMb: 8 }
 
 describe('the caches of a fabric', () => {
   it('find one another, and show a change of one in all', async () => {

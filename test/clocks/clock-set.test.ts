@@ -24,7 +24,7 @@ describe('a node whose clock is set', () => {
     fabric = await createTestFabric({
       nodes: 3,
       seed: 1,
-      settings: () => ({ enableDefaultCache: true, enableDefaultQueue: true }),
+      settings: () => ({ enableDefaultCache: true, cacheCapacityMb: 8, enableDefaultQueue: true }),
     })
     for (const index of [0, 1, 2]) fabric.register(index, `at.${index}`, () => index)
     await fabric.until(() => fabric.converged(), 30_000)
