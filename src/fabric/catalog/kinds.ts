@@ -165,13 +165,31 @@ export function sameTexts(a: readonly string[], b: readonly string[]): boolean {
   return true
 }
 
+const TIMES: ReadonlySet<string> = new Set(['advertised_at', 'ttl_seconds'])
+
 /** Whether two entries with the same key have the same content, whatever their times. */
 export function sameContent<K extends CatalogKind>(
   kind: K,
   a: EntryOfKind[K],
   b: EntryOfKind[K],
 ): boolean {
-  if (a === b) return true
+  // Most entries are unchanged, and to print both takes much longer.
+  if (isSame(a, b, TIMES)) return true
   const { write } = catalogRecords[kind] as { write(entry: EntryOfKind[K]): string }
   return write(a) === write({ ...b, advertised_at: a.advertised_at, ttl_seconds: a.ttl_seconds })
+}
+
+/** Whether two values of plain data are equal at every level. @param except members of the top level that may differ */
+export function isSame(a: unknown, b: unknown, except?: ReadonlySet<string>): boolean {
+  if (a === b) return true
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
+  if (Array.isArray(a) !== Array.isArray(b)) return false
+  const names = Object.keys(a)
+  if (names.length !== Object.keys(b).length) return false
+  for (const name of names) {
+    if (!(name in b)) return false
+    if (except?.has(name) !== true && !isSame((a as Members)[name], (b as Members)[name]))
+      return false
+  }
+  return true
 }

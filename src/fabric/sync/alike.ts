@@ -7,7 +7,7 @@
  */
 import type { FunctionEntry, SyncSentModel, SyncState } from '../../wire/index.ts'
 import type { Catalog } from '../catalog/catalog-api.ts'
-import { keyText } from '../catalog/kinds.ts'
+import { isSame, keyText } from '../catalog/kinds.ts'
 import type { OwnerChange, OwnerUpdate } from '../catalog/owner-record.ts'
 
 export type Model = ReturnType<typeof modelOf>
@@ -103,21 +103,6 @@ const OF_OWNER: ReadonlySet<string> = new Set([
 
 function isAlike(a: FunctionEntry, b: FunctionEntry): boolean {
   return isSame(a, b, OF_OWNER)
-}
-
-function isSame(a: unknown, b: unknown, except?: ReadonlySet<string>): boolean {
-  if (a === b) return true
-  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
-  const names = Object.keys(a)
-  if (names.length !== Object.keys(b).length) return false
-  for (const name of names) {
-    if (
-      except?.has(name) !== true &&
-      !isSame((a as Record<string, unknown>)[name], (b as Record<string, unknown>)[name])
-    )
-      return false
-  }
-  return true
 }
 
 /** Functions that a record refers to. */

@@ -91,6 +91,8 @@ export class Registry {
   readonly #byName = new Map<string, RegisteredFunction[]>()
   readonly #nameOfId = new Map<string, string>()
   #size = 0
+  /** The result of {@link list}, until the next change. */
+  #listed: readonly RegisteredFunction[] | undefined
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps
@@ -106,6 +108,7 @@ export class Registry {
     const versions = this.#byName.get(fn.name) ?? []
     this.#assertAddable(fn, versions)
     this.#size++
+    this.#listed = undefined
     const sorted = [...versions, fn].sort((a, b) => compareVersions(b.version, a.version))
     this.#byName.set(fn.name, sorted)
     this.#nameOfId.set(fn.functionId, fn.name)
@@ -128,6 +131,7 @@ export class Registry {
       this.#nameOfId.delete(versions[0].functionId)
     }
     this.#size -= removed.length
+    this.#listed = undefined
     if (removed.length > 0 && log.debugOn)
       log.debug(`unregistered ${name} versions=${removed.length}`)
     return removed
@@ -160,8 +164,8 @@ export class Registry {
   }
 
   /** Ordered by name, id, version. */
-  list(): RegisteredFunction[] {
-    return [...this.#byName.values()]
+  list(): readonly RegisteredFunction[] {
+    this.#listed ??= [...this.#byName.values()]
       .flat()
       .sort(
         (a, b) =>
@@ -169,6 +173,7 @@ export class Registry {
           compareCodePoints(a.functionId, b.functionId) ||
           compareVersions(a.version, b.version),
       )
+    return this.#listed
   }
 
   /** @param versions of the function that are registered already. @throws RegistrationError */

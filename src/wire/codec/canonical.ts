@@ -4,7 +4,7 @@
  * Keys sorted by code point at every level, no blanks, everything outside printable ASCII as `\uXXXX`. Integers print as digits, floats as
  * {@link canonicalFloat}; a float without fraction is given as `float(1)`, since a JavaScript number does not show the difference.
  */
-import { RawJson, scanArray, scanObject, valueText } from './json.ts'
+import { isPlainText, RawJson, scanArray, scanObject, valueText } from './json.ts'
 
 /** @throws TypeError for values without a JSON form */
 export function canonicalJson(value: unknown): string {
@@ -12,11 +12,10 @@ export function canonicalJson(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`
   if (typeof value === 'object' && value !== null) {
     if (hasOwnForm(value)) return canonicalJson(value.toJSON())
-    return canonicalMembers(
-      Object.entries(value)
-        .filter(([, member]) => member !== undefined)
-        .map(([key, member]) => [key, canonicalJson(member)]),
-    )
+    return canonicalMembers(Object.keys(value), (key) => {
+      const member = (value as Record<string, unknown>)[key]
+      return member === undefined ? undefined : canonicalJson(member)
+    })
   }
   switch (typeof value) {
     case 'string':
@@ -46,7 +45,7 @@ function canonicalText(text: string): string {
     case '{': {
       const members = new Map<string, string>()
       scanObject(text, 0, (key, start) => members.set(key, canonicalText(valueText(text, start))))
-      return canonicalMembers([...members])
+      return canonicalMembers([...members.keys()], (key) => members.get(key))
     }
     case '[': {
       const elements: string[] = []
@@ -64,9 +63,14 @@ function canonicalText(text: string): string {
   }
 }
 
-function canonicalMembers(members: [key: string, text: string][]): string {
-  members.sort(([a], [b]) => compareCodePoints(a, b))
-  return `{${members.map(([key, member]) => `${ascii(key)}:${member}`).join(',')}}`
+/** @param textOf undefined leaves the member out */
+function canonicalMembers(keys: string[], textOf: (key: string) => string | undefined): string {
+  let members = ''
+  for (const key of keys.sort(compareCodePoints)) {
+    const text = textOf(key)
+    if (text !== undefined) members += `${members === '' ? '' : ','}${ascii(key)}:${text}`
+  }
+  return `{${members}}`
 }
 
 /**
@@ -101,6 +105,7 @@ function rank(unit: number): number {
 }
 
 function ascii(text: string): string {
+  if (isPlainText(text)) return `"${text}"`
   return JSON.stringify(text).replace(
     /[\u007f-\uffff]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
