@@ -200,6 +200,7 @@ module.exports = {
   ],
   options: {
     parser: 'swc',
+    skipAnalysisNotInRules: true,
     tsPreCompilationDeps: true,
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '(?:^|/)dist/' },

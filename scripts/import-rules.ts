@@ -9,7 +9,12 @@ import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Statement, VariableDeclarator } from '@swc/core'
 import { Visitor } from '@swc/core/Visitor.js'
-import { cruise, type ICruiseResult, type IViolation } from 'dependency-cruiser'
+import {
+  cruise,
+  type ICruiseResult,
+  type IForbiddenRuleType,
+  type IViolation,
+} from 'dependency-cruiser'
 import { root } from './bootstrap.mjs'
 
 // dependency-cruiser walks the sources with swc's visitor, which stops at `using` declarations: "Unknown statement type".
@@ -43,13 +48,19 @@ export async function checkImports(base: string): Promise<ImportReport> {
   const places = ['src', 'test', 'bench', 'scripts', 'debug'].filter((place) =>
     existsSync(path.join(base, place)),
   )
-  const { output } = await cruise(
-    places,
-    { ...options, baseDir: base, validate: true, ruleSet: { forbidden } },
-    { ...options.enhancedResolveOptions },
-  )
-  if (typeof output === 'string')
-    throw new Error(`dependency-cruiser answered with text: ${output}`)
+  async function apply(rules: IForbiddenRuleType[]): Promise<ICruiseResult> {
+    const { output } = await cruise(
+      places,
+      { ...options, baseDir: base, validate: true, ruleSet: { forbidden: rules } },
+      { ...options.enhancedResolveOptions },
+    )
+    if (typeof output === 'string')
+      throw new Error(`dependency-cruiser answered with text: ${output}`)
+    return output
+  }
+  // dependency-cruiser searches the whole graph again for each import. It gets the rule on cycles only when there is one to name.
+  let output = await apply(forbidden.filter(({ name }: IForbiddenRuleType) => name !== 'no-cycles'))
+  if (hasCycle(output)) output = await apply(forbidden)
   return {
     modules: output.modules.filter(
       (module) => !module.source.includes('node_modules') && !module.coreModule,
@@ -59,6 +70,21 @@ export async function checkImports(base: string): Promise<ImportReport> {
     ).length,
     violations: describeViolations(output),
   }
+}
+
+function hasCycle({ modules }: ICruiseResult): boolean {
+  const importsOf = new Map(modules.map(({ source, dependencies }) => [source, dependencies]))
+  const entered = new Set<string>()
+  const cleared = new Set<string>()
+  function leadsToCycle(source: string): boolean {
+    if (cleared.has(source)) return false
+    if (entered.has(source)) return true
+    entered.add(source)
+    if (importsOf.get(source)?.some(({ resolved }) => leadsToCycle(resolved))) return true
+    cleared.add(source)
+    return false
+  }
+  return modules.some(({ source }) => leadsToCycle(source))
 }
 
 function describeViolations({ summary }: ICruiseResult): string[] {
