@@ -1,8 +1,9 @@
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { defineConfig } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
 
@@ -33,17 +34,44 @@ const simulated = [
   'sim/**',
 ].map(testFiles)
 
+/** They take long, mostly to wait. They begin early, while the checks and the tests in virtual time keep the cores busy. */
+const early = [
+  'autodiscovery/sources',
+  'cli/{doctor,mpreg}',
+  'debug/fabrics',
+  'fabric/{socket-fabric,tracing}',
+  'house/packed',
+  'monitor/{acknowledge,alerts-node,drain,node-actions,real-node-checks,silences}',
+  'node/{postgres,system-pages}',
+  'queue/{features,one-name-kills}',
+  'releases/**',
+].map(testFiles)
+
+/** Keeps Vitest's order of projects, and within each moves the early files to the front. */
+class EarlyFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const first = new Set(globSync(early, { cwd: root }).map((file) => path.join(root, file)))
+    const rank = ({ moduleId }: TestSpecification) => (first.has(path.resolve(moduleId)) ? 0 : 1)
+    const sorted = await super.sort(files)
+    return sorted.sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b))
+  }
+}
+
 function testFiles(name: string): string {
   return `test/${name.endsWith('**') ? `${name}/*` : name}.test.ts`
 }
 
 /** Vitest reads this once, so that a bundle would not follow the changes it watches for. */
 const isSingleRun = process.argv.includes('run')
+const isShuffled = process.argv.some((word) => word.startsWith('--sequence.shuffle'))
 const bundle = sourcesFolder()
 
 /** Most of what a short process does is to load its modules: those that tests start do it as `bin/mpreg` does. */
 const env = {
   NODE_COMPILE_CACHE: compileCache,
+  // The compiler and promtool are Go programs, and end soon: to collect their garbage only costs time.
+  GOGC: 'off',
+  GOMEMLIMIT: '2GiB',
   NODE_OPTIONS:
     `${process.env.NODE_OPTIONS ?? ''} --import=${pathToFileURL(path.join(root, 'scripts', 'load-sources.mjs')).href}`.trim(),
   ...(isSingleRun && existsSync(bundle) && { SOURCES_BUNDLE: bundle }),
@@ -56,6 +84,7 @@ export default defineConfig({
   test: {
     environment: 'node',
     env,
+    setupFiles: isSingleRun ? ['scripts/before-vitest-hooks.mjs'] : [],
     // Processes rather than threads: tests may change directory, listen to signals and count async hooks.
     pool: 'forks',
     // Many tests wait for a fabric rather than compute: more workers than cores keep a small machine busy.
@@ -70,6 +99,7 @@ export default defineConfig({
     // A test that passes on the second try is a bug report, not a pass.
     retry: 0,
     slowTestThreshold: 2_000,
+    sequence: isShuffled ? {} : { sequencer: EarlyFirst },
     // They run in the order of their names: what takes longest begins first, and the small ones fill the end.
     projects: [
       {

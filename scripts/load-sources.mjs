@@ -16,18 +16,19 @@ const hasTypebox = existsSync(fileURLToPath(typebox))
 const bundle = bundleOfThisProcess()
 
 // A test starts an older Node.js, which has no such hooks.
-nodeModule.registerHooks?.({
-  resolve(specifier, context, next) {
-    const { parentURL = '' } = context
-    if (specifier.startsWith('.') && specifier.endsWith('.ts') && parentURL.startsWith(root))
-      return found(new URL(specifier, parentURL).href)
-    if (bundle !== undefined && specifier.endsWith('.ts') && specifier.startsWith(sources))
-      return found(specifier)
-    if (hasTypebox && (specifier === 'typebox' || specifier === 'typebox/compile'))
-      return { url: typebox, format: 'module', shortCircuit: true }
-    return next(specifier, context)
-  },
-})
+nodeModule.registerHooks?.({ resolve })
+
+/** @type {import('node:module').ResolveHookSync} */
+export function resolve(specifier, context, next) {
+  const { parentURL = '' } = context
+  if (specifier.startsWith('.') && specifier.endsWith('.ts') && parentURL.startsWith(root))
+    return found(new URL(specifier, parentURL).href)
+  if (bundle !== undefined && specifier.endsWith('.ts') && specifier.startsWith(sources))
+    return found(specifier)
+  if (hasTypebox && (specifier === 'typebox' || specifier === 'typebox/compile'))
+    return { url: typebox, format: 'module', shortCircuit: true }
+  return next(specifier, context)
+}
 
 function found(url) {
   return bundle !== undefined && url.startsWith(sources) && !url.endsWith('.test.ts')

@@ -13,7 +13,7 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os'
 import path from 'node:path'
-import { root } from './bootstrap.mjs'
+import { compileCache, root } from './bootstrap.mjs'
 import { bundleSources } from './bundle-sources.ts'
 import type { Totals } from './totals-reporter.ts'
 
@@ -51,6 +51,9 @@ const types = (cache: string): string[] => [
   ...['--incremental', '--tsBuildInfoFile', `node_modules/.cache/${cache}.json`],
 ]
 
+/** The compiler is a Go program that keeps nearly all it allocates, so it collects garbage only near a limit. */
+const RARE_COLLECTIONS = { GOGC: 'off', GOMEMLIMIT: `${1 + 2 * checkers}GiB` }
+
 const checks: readonly Check[] = [
   { title: 'types', script: types('types') },
   { title: 'types of the dashboard', script: [...types('types-ui'), '-p', 'ui'] },
@@ -86,8 +89,7 @@ async function main(args: string[]): Promise<void> {
   // At low priority, so that they use the time in which tests wait.
   const outcomes = startChecks(quick || args.length === 0 ? wanted : [])
   heading(long ? 'long tests' : 'tests')
-  // Without a bundle, as of sources with a syntax error, the processes of tests load the sources themselves.
-  if (args.length === 0) await bundleSources().catch(() => {})
+  if (args.length === 0) await prepareSources()
   const config = long ? 'vitest.long.config.ts' : 'vitest.config.ts'
   const tests = await (args.length === 0 ? runAllTests(config) : runVitest(config, selection))
   const failedChecks = await reportChecks(outcomes)
@@ -97,6 +99,15 @@ async function main(args: string[]): Promise<void> {
   const failed = tests.failed + failedChecks.length
   console.log(`${tests.passed} passed, ${failed} failed`)
   process.exitCode = failed > 0 ? 1 : 0
+}
+
+/** Both steps only save time. If one fails, as on a syntax error, each process compiles the sources itself. */
+async function prepareSources(): Promise<void> {
+  const variables = { NODE_COMPILE_CACHE: compileCache }
+  await Promise.allSettled([
+    runNode(['scripts/compile-sources.ts'], { mode: 'collect', variables }),
+    bundleSources(),
+  ])
 }
 
 interface RunningCheck {
@@ -111,7 +122,11 @@ function startChecks(todo: readonly Check[]): RunningCheck[] {
   async function run(script: readonly string[]): Promise<Outcome> {
     if (free > 0) free--
     else await new Promise<void>((resolve) => waiting.push(resolve))
-    const outcome = await runNode(script, { mode: 'collect', isLowPriority: true })
+    const outcome = await runNode(script, {
+      mode: 'collect',
+      isLowPriority: true,
+      variables: RARE_COLLECTIONS,
+    })
     const next = waiting.shift()
     if (next) next()
     else free++
@@ -186,8 +201,6 @@ function runNode(
 ): Promise<Outcome> {
   const began = performance.now()
   const env = {
-    // The compiler is a Go program that keeps nearly all it allocates: frequent collections only cost time.
-    GOGC: '400',
     ...process.env,
     ...(colour ? { FORCE_COLOR: '1' } : { NO_COLOR: '1', FORCE_COLOR: undefined }),
     ...variables,
