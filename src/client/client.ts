@@ -202,6 +202,7 @@ export class NodeClient extends ClientBase {
         this.#requestsSent += messages
         return this.#ask(u, undefined, 'batch', ACK_TIMEOUT_MS)
       },
+      writeNow: () => this.#connection?.flush?.(),
     }
     return new Publisher(this.#env, link, this.#id, this.#options.tracer)
   }

@@ -83,8 +83,6 @@ export interface SubscriptionObserver {
 interface Held {
   readonly subscription: Subscription
   readonly owner: Subscriber
-  /** Number of the last publication that was delivered to it: several matching patterns deliver once. */
-  lastPublication: number
   deliveries: number
 }
 
@@ -140,6 +138,9 @@ export class TopicExchange implements Exchange {
   readonly #observers = new Set<SubscriptionObserver>()
   /** Topics of a system, with rules of their own. */
   #ruled: RuledTopics | undefined
+  /** The topic that was matched last, and its subscriptions: publications come in runs. Undefined after a change of the subscriptions. */
+  #matchedTopic: string | undefined
+  #matched: readonly Held[] = []
   #published = 0
   #delivered = 0
 
@@ -173,7 +174,7 @@ export class TopicExchange implements Exchange {
     if (full !== undefined) return { ok: false, error: `overloaded: ${full}` }
     admit?.()
     if (present !== undefined) this.#remove(present)
-    this.#add({ subscription, owner, lastPublication: 0, deliveries: 0 })
+    this.#add({ subscription, owner, deliveries: 0 })
     for (const observer of this.#observers) observer.added(subscription)
     if (this.#log.debugOn)
       this.#log.debug(
@@ -197,21 +198,15 @@ export class TopicExchange implements Exchange {
   }
 
   publish(message: Message): number {
-    // A subscriber may publish while it is served: then the counter has gone on.
-    const publication = ++this.#published
+    this.#published++
     const rules =
       this.#ruled !== undefined && message.topic.startsWith(this.#ruled.prefix)
         ? this.#ruled
         : undefined
     if (rules === undefined || rules.isKept(message.topic)) this.#backlog.add(message)
     let count = 0
-    const entries = this.#exact.get(message.topic)
-    // Copies, because a delivery may end a subscription (a slow consumer is dropped) while the walk goes on.
-    if (entries !== undefined)
-      for (const entry of [...entries])
-        if (this.#deliver(entry, message, publication, rules)) count++
-    for (const entry of this.#trie.match(message.topic))
-      if (!entries?.has(entry) && this.#deliver(entry, message, publication, rules)) count++
+    for (const entry of this.#matching(message.topic))
+      if (this.#deliver(entry, message, rules)) count++
     this.#delivered += count
     return count
   }
@@ -281,15 +276,25 @@ export class TopicExchange implements Exchange {
     }
   }
 
-  /** False for a subscription that has this publication already, or may not see it. */
-  #deliver(
-    entry: Held,
-    message: Message,
-    publication: number,
-    rules: RuledTopics | undefined,
-  ): boolean {
-    if (entry.lastPublication === publication) return false
-    entry.lastPublication = publication
+  /** Each subscription once. The list never changes, though a delivery may end a subscription (a slow consumer is dropped) while it is walked. */
+  #matching(topic: string): readonly Held[] {
+    if (topic !== this.#matchedTopic) {
+      const exact = this.#exact.get(topic)
+      const wild = this.#trie.match(topic)
+      this.#matched =
+        exact === undefined ? wild : [...exact, ...wild.filter((one) => !exact.has(one))]
+      this.#matchedTopic = topic
+    }
+    return this.#matched
+  }
+
+  #forgetMatches(): void {
+    this.#matchedTopic = undefined
+    this.#matched = []
+  }
+
+  /** False for a subscription that may not see the message. */
+  #deliver(entry: Held, message: Message, rules: RuledTopics | undefined): boolean {
     const shown = rules === undefined ? message : rules.shownTo(message, entry.owner)
     if (shown === undefined) return false
     entry.deliveries++
@@ -310,6 +315,7 @@ export class TopicExchange implements Exchange {
 
   #add(entry: Held): void {
     const { subscription, owner } = entry
+    this.#forgetMatches()
     this.#held.set(subscription.subscriptionId, entry)
     let ids = this.#byOwner.get(owner)
     if (ids === undefined) {
@@ -329,6 +335,7 @@ export class TopicExchange implements Exchange {
 
   #remove(entry: Held): void {
     const { subscription, owner } = entry
+    this.#forgetMatches()
     this.#held.delete(subscription.subscriptionId)
     const ids = this.#byOwner.get(owner)
     ids?.delete(subscription.subscriptionId)

@@ -137,6 +137,10 @@ export abstract class SocketConnection implements Connection {
     return true
   }
 
+  flush(): void {
+    this.writer.flush()
+  }
+
   abstract receiveUpTo(bytesMax: number): void
   abstract sendStream(source: StreamSource): Promise<void>
   abstract ping(): Promise<number>

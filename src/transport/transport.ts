@@ -74,6 +74,8 @@ export interface Connection {
    * @throws MessageTooLargeError when the text exceeds the connection's outbound limit; the connection is unharmed.
    */
   send(text: string): boolean
+  /** Writes what was sent now, before the turn ends, so that the other side can start on it. Absent where nothing waits for the turn. */
+  flush?(): void
   /** Only on connections inside one process: passes a message as a value, without printing and parsing it. Otherwise like {@link send}. */
   sendObject?(frame: OutboundObject): boolean
   /**

@@ -22,6 +22,7 @@ import { endedWith, publishSpan, traceHeaders } from '../traced-call.ts'
 
 /** What identifies a message, wherever and however often it is published. */
 export interface MessageIdentity {
+  /** A ULID, which needs no escapes. */
   readonly messageId: string
   readonly publisher: string
   readonly timestamp: number
@@ -35,17 +36,19 @@ export interface PublisherLink {
   takesBatch(messages: number): boolean
   /** Undefined: nothing was sent. A batch never waits for the next connection, whose node may not know batches. */
   askBatch(u: string, text: string, messages: number): Promise<readonly RefusedRow[]> | undefined
+  /** Writes what was sent, before the turn ends. */
+  writeNow(): void
 }
 
-/** A batch of this many messages is sent at once, so that the node works on it while the client encodes the next. */
+/** A batch of this many messages is written at once. The node then works on it while the client encodes the next; otherwise they take turns. */
 const MESSAGES_MAX = 32
 
 /** A message that waits for its acknowledgement. */
 class Publication implements MessageParts {
   readonly topic: string
   readonly timestamp: number
-  readonly messageId: string
   readonly publisher: string
+  readonly idText: string
   readonly payloadText: string
   readonly headersText: string
   readonly outcome = Promise.withResolvers<void>()
@@ -59,8 +62,8 @@ class Publication implements MessageParts {
   ) {
     this.topic = topic
     this.timestamp = identity.timestamp
-    this.messageId = identity.messageId
     this.publisher = identity.publisher
+    this.idText = `"${identity.messageId}"`
     this.payloadText = encodeJson(payload)
     this.headersText = headers === undefined ? NO_HEADERS_TEXT : encodeJson(presentHeaders(headers))
   }
@@ -137,7 +140,9 @@ export class Publisher {
     this.#unsent.push(publication)
     this.#unsentCharacters += characters
     const isLone = this.#added === 1 && !this.#hadSeveral
-    if (isLone || this.#unsent.length === MESSAGES_MAX) this.flush()
+    const isFull = this.#unsent.length === MESSAGES_MAX
+    if (isLone || isFull) this.flush()
+    if (isFull) this.#link.writeNow()
   }
 
   readonly #endTurn = (): void => {

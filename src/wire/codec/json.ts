@@ -445,7 +445,7 @@ export function skipString(text: string, at: number, unended?: number): number {
 }
 
 /** Index after the value that starts at `at`. */
-function skipValue(text: string, at: number): number {
+export function skipValue(text: string, at: number): number {
   const first = text.charCodeAt(at)
   if (first === QUOTE) return skipString(text, at)
   let i = at

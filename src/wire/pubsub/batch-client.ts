@@ -42,12 +42,13 @@ export function encodePublishBatch(u: string, messages: readonly MessageParts[])
   return `{"role":"pubsub-publish-batch","rows":${encodeRows(messages)},"u":"${u}"}`
 }
 
+/** @param messages at least one */
 export function encodeRows(messages: readonly MessageParts[]): string {
   let rows = ''
   let previous: MessageParts | undefined
   for (const message of messages) {
     const start = previous === undefined ? '[' : '],['
-    rows += `${start}${quoted(message.messageId)},${message.payloadText}${rowEnd(message, previous)}`
+    rows += `${start}${message.idText},${message.payloadText}${rowEnd(message, previous)}`
     previous = message
   }
   return `[${rows}]]`

@@ -14,7 +14,7 @@ const anyMessages = fc.array(
   fc.record<MessageParts>({
     topic: name,
     timestamp: fc.oneof(fc.constant(1.5), fc.double({ noNaN: true, noDefaultInfinity: true })),
-    messageId: name,
+    idText: name.map(encodeJson),
     publisher: name,
     payloadText: fc.oneof(
       fc.jsonValue().map(encodeJson),
@@ -74,6 +74,7 @@ describe('a batch of publications', () => {
     ['[["m",0]]', 'rows.0 must be [message_id'],
     ['[["m",0,1,"t","p"],["n"]]', 'rows.1 must be'],
     ['[["m",0,1,"t","p"],7]', 'rows.1 must be'],
+    ['[["m",0,1,"t","p",{},7]]', 'rows.0 must be'],
     ['[[1,0,1,"t","p"]]', 'rows.0 must be'],
     ['[["m",0,1e999,"t","p"]]', 'rows.0 must be'],
     ['[["m",0,1,null,"p"]]', 'rows.0 must be'],

@@ -33,13 +33,13 @@ export function encodeMessage(init: MessageInit): string {
   })
 }
 
-/** A message whose payload and headers are encoded already. */
+/** A message whose id, payload and headers are encoded already. */
 export interface MessageParts {
   readonly topic: string
   /** Unix seconds. */
   readonly timestamp: number
-  readonly messageId: string
   readonly publisher: string
+  readonly idText: string
   readonly payloadText: string
   readonly headersText: string
 }
@@ -47,13 +47,22 @@ export interface MessageParts {
 export const NO_HEADERS_TEXT = '{}'
 
 /** The same text as that of {@link encodeMessage}, joined from pieces. */
-export function messageText(parts: MessageParts): string {
-  return `{"topic":${quoted(parts.topic)},"payload":${parts.payloadText},"timestamp":${floatText(parts.timestamp)},"message_id":${quoted(parts.messageId)},"publisher":${quoted(parts.publisher)},"headers":${parts.headersText},"routing_path":null,"current_hop":null}`
+function messageText(parts: MessageParts): string {
+  const { headersText, idText, payloadText, publisher, timestamp, topic } = parts
+  return `${beforePayload(topic)}${payloadText}${beforeId(timestamp)}${idText}${afterId(publisher, headersText)}`
 }
 
-/** Where the payload begins in {@link messageText}. */
-export function payloadStart(topic: string): number {
-  return '{"topic":,"payload":'.length + quoted(topic).length
+/** This and the next two are the pieces of a message around its payload and its id. Messages in a row often share them. */
+export function beforePayload(topic: string): string {
+  return `{"topic":${quoted(topic)},"payload":`
+}
+
+export function beforeId(timestamp: number): string {
+  return `,"timestamp":${floatText(timestamp)},"message_id":`
+}
+
+export function afterId(publisher: string, headersText: string): string {
+  return `,"publisher":${quoted(publisher)},"headers":${headersText},"routing_path":null,"current_hop":null}`
 }
 
 export function encodePublish(u: string, parts: MessageParts): string {

@@ -84,6 +84,7 @@ describe('publishing', () => {
         (init) => {
           const text = encodePublish('1', {
             ...init,
+            idText: encodeJson(init.messageId),
             payloadText: encodeJson(init.payload),
             headersText: encodeJson(init.headers),
           })

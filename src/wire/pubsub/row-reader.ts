@@ -1,0 +1,139 @@
+/** Turns the rows of a batch (batch-client.ts) into complete messages. Payloads and headers stay the text they arrived in. */
+import { copiedText, type TraceContext } from '../../base/index.ts'
+import { refuseUnfit } from '../codec/carried-text.ts'
+import { skipSpace, skipValue } from '../codec/json.ts'
+import { FrameError } from '../errors.ts'
+import { traceContextOf } from '../trace-context.ts'
+import type { Message } from './pubsub.ts'
+import {
+  afterId,
+  beforeId,
+  beforePayload,
+  type MessageParts,
+  NO_HEADERS_TEXT,
+} from './pubsub-client.ts'
+
+/** A message that came as a row. It knows its parts, so it becomes a row again without a search. Only its reader sets them. */
+export class RowMessage implements Message, MessageParts {
+  topic = ''
+  timestamp = Number.NaN
+  messageId = ''
+  publisher = ''
+  text = ''
+  trace: TraceContext | undefined
+  idText = ''
+  payloadText = ''
+  headersText = NO_HEADERS_TEXT
+}
+
+const ROW_FORM = 'must be [message_id, payload, timestamp, topic, publisher, headers]'
+const ROW_LENGTH_MAX = 6
+
+export class RowReader {
+  /** Of the frame, which is valid JSON. */
+  readonly #text: string
+  /** The bracket or comma before the next value. */
+  #at: number
+  /** What a row may leave out, undefined before the first; and the pieces of a message that follow from it. */
+  #topic: string | undefined
+  #timestamp: number | undefined
+  #publisher: string | undefined
+  #beforePayload = ''
+  #beforeId = ''
+  #afterId = ''
+
+  /** @param at where the array of rows starts */
+  constructor(text: string, at: number) {
+    this.#text = text
+    this.#at = at
+  }
+
+  /**
+   * Call it for each row, in order.
+   * @param row as it was parsed
+   * @returns its message, or why its payload or headers can not be passed on
+   * @throws FrameError when the row has the wrong form
+   */
+  read(row: unknown, index: number): Message | FrameError {
+    if (!this.#begin(row)) throw new FrameError(`rows.${index}`, ROW_FORM)
+    this.#at = skipSpace(this.#text, this.#at + 1)
+    const idText = this.#next()
+    const payloadText = this.#next()
+    let headersText = NO_HEADERS_TEXT
+    for (let i = 2; i < row.length; i++) {
+      const text = this.#next()
+      if (i === 5) headersText = text
+    }
+    this.#at = skipSpace(this.#text, this.#at + 1)
+    try {
+      if (typeof row[1] !== 'string') refuseUnfit(payloadText, 'message.payload')
+      if (headersText !== NO_HEADERS_TEXT) checkHeaders(headersText)
+    } catch (error) {
+      return error as FrameError
+    }
+    return this.#message(row, idText, payloadText, headersText)
+  }
+
+  /** Takes over the members of a row that later rows may leave out. False: it has the wrong form. */
+  #begin(row: unknown): row is readonly unknown[] {
+    if (!Array.isArray(row) || row.length < 2 || row.length > ROW_LENGTH_MAX) return false
+    if (row.length > 2 && !Object.is(row[2], this.#timestamp)) {
+      if (!Number.isFinite(row[2])) return false
+      this.#timestamp = row[2]
+      this.#beforeId = copiedText(beforeId(row[2]))
+    }
+    if (row.length > 3 && row[3] !== this.#topic) {
+      if (typeof row[3] !== 'string') return false
+      this.#topic = row[3]
+      this.#beforePayload = copiedText(beforePayload(row[3]))
+    }
+    if (row.length > 4 && row[4] !== this.#publisher) {
+      if (typeof row[4] !== 'string') return false
+      this.#publisher = row[4]
+      this.#afterId = copiedText(afterId(row[4], NO_HEADERS_TEXT))
+    }
+    return typeof row[0] === 'string' && this.#publisher !== undefined
+  }
+
+  /** The text of the next value. */
+  #next(): string {
+    const start = skipSpace(this.#text, this.#at + 1)
+    const end = skipValue(this.#text, start)
+    this.#at = skipSpace(this.#text, end)
+    return this.#text.slice(start, end)
+  }
+
+  /** It keeps no slice of the frame: in the backlog, one message would keep its whole batch alive. */
+  #message(
+    row: readonly unknown[],
+    idText: string,
+    payloadText: string,
+    headersText: string,
+  ): Message {
+    const message = new RowMessage()
+    message.topic = this.#topic as string
+    message.timestamp = this.#timestamp as number
+    message.messageId = row[0] as string
+    message.publisher = this.#publisher as string
+    let end = this.#afterId
+    if (headersText !== NO_HEADERS_TEXT) {
+      const { traceparent, tracestate } = row[5] as Readonly<Record<string, unknown>>
+      message.trace = traceContextOf({ traceparent, tracestate })
+      message.headersText = copiedText(headersText)
+      end = afterId(message.publisher, headersText)
+    }
+    const text = copiedText(`${this.#beforePayload}${payloadText}${this.#beforeId}${idText}${end}`)
+    const payloadAt = this.#beforePayload.length
+    const idEnd = text.length - end.length
+    message.text = text
+    message.idText = text.slice(idEnd - idText.length, idEnd)
+    message.payloadText = text.slice(payloadAt, payloadAt + payloadText.length)
+    return message
+  }
+}
+
+/** @throws FrameError */
+function checkHeaders(text: string): void {
+  if (!text.startsWith('{')) throw new FrameError('message.headers', 'must be an object')
+  refuseUnfit(text, 'message.headers')
+}
