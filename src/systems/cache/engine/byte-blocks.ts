@@ -83,7 +83,8 @@ export class ByteBlocks {
   #extend(): void {
     const from = this.#segments.length * SEGMENT_BLOCKS
     const to = from + SEGMENT_BLOCKS
-    const segment = new ArrayBuffer(SEGMENT_BLOCKS * BLOCK_BYTES)
+    // No other thread gets it. V8 counts plain buffers towards its next full collection, and would run one every few megabytes while a cache fills.
+    const segment = new SharedArrayBuffer(SEGMENT_BLOCKS * BLOCK_BYTES)
     this.#segments.push(Buffer.from(segment))
     this.#numbers.push(new Float64Array(segment))
     if (to > this.#next.length) this.#next = grown(this.#next, 2 * to)

@@ -39,7 +39,7 @@ it('is not slowed down by keys that were chosen to collide in another one', () =
 it('has what was put in it, and nothing else', () => {
   const key = fc.oneof(
     fc.integer({ min: 0, max: 300 }).map((n) => `k${n}`),
-    fc.constantFrom('', 'é', 'e', '東京', '🚲', 'k\u0000'),
+    fc.constantFrom('', 'é', 'e', '東京', '🚲', 'k\u0000', 'k'.repeat(248), 'k'.repeat(249)),
   )
   const value = fc
     .tuple(fc.constantFrom('x', 'ü', '🚲'), fc.nat(900))

@@ -197,8 +197,14 @@ export class PackedTable<V, Common> implements EntryTable<V> {
   }
 
   keyAt(slot: number): string {
-    const { bytes, textStart } = this.placeOf(slot)
-    return bytes.toString('utf8', textStart - this.#spanOf(slot, KEY_LENGTH), textStart)
+    const keyLength = this.#spanOf(slot, KEY_LENGTH)
+    const textAt = this.#textAt(slot)
+    if (textAt > BLOCK_BYTES)
+      return this.placeOf(slot).bytes.toString('utf8', textAt - keyLength, textAt)
+    // Each eviction asks for a key. The blocks of the value lie all over the memory, and are not read for it.
+    const first = this.#spanOf(slot, START)
+    const end = this.#blocks.startOf(first) + textAt
+    return this.#blocks.bytesOf(first).toString('utf8', end - keyLength, end)
   }
 
   valueAt(slot: number, key: string): V {
