@@ -15,6 +15,8 @@ const VALUES = {
 } as const
 /** Shares of what the node could take. */
 const PACES = { tenth: 1 / 10, half: 1 / 2 } as const
+/** Where the values go: into the cache, or to a function that keeps nothing. */
+const LOADS = ['cache', 'function'] as const
 const IN_FLIGHT = 64
 /** A run has as many calls as a percentile needs. */
 const SECONDS_MIN = 2
@@ -29,7 +31,9 @@ export async function benchCacheCalls({
   const report = new Report('cache-calls')
   const seconds = Math.max(SECONDS_MIN, asked)
   for (const [name, { count, valueBytes }] of Object.entries(VALUES)) {
-    const paces = Object.entries(PACES).filter(([pace]) => `${name}_${pace}`.includes(only))
+    const loadsAt = (pace: string) =>
+      LOADS.filter((load) => `${load}_${name}_${pace}`.includes(only))
+    const paces = Object.entries(PACES).filter(([pace]) => loadsAt(pace).length > 0)
     if (paces.length === 0) continue
     const node = await startRole<CacheNode>(role('cache-node'), null, NODE_OPTIONS)
     const url = await node.ask('url', undefined)
@@ -60,7 +64,7 @@ export async function benchCacheCalls({
         times[beside].push(...found)
         return quantile(found, 0.99)
       }
-      for (const beside of ['cache', 'function'] as const) {
+      for (const beside of loadsAt(pace)) {
         for (const each of ['alone', beside] as const) await measured(each)
         times[beside] = []
         const outcome = await measurePairs(
@@ -77,10 +81,11 @@ export async function benchCacheCalls({
           'ms',
           names,
           outcome,
-          beside === 'cache' ? '<= 2' : '',
+          beside === 'cache' ? '<= 1.2' : '',
         )
       }
       for (const [beside, all] of Object.entries(times)) {
+        if (all.length === 0) continue
         all.sort((a, b) => a - b)
         const shares = [0.5, 0.9, 0.99, 0.999].map(
           (part) => `${100 * part} %: ${quantile(all, part).toFixed(2)}`,
