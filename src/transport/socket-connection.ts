@@ -73,7 +73,7 @@ export abstract class SocketConnection implements Connection {
   /** False for a program with one connection to a node: it has no other to read from. */
   readonly #takesTurns: boolean
   /** Messages that were read together with the one that paused reading; at most those of one read. */
-  #queued: (Buffer | Error)[] | undefined
+  #queued: (string | Error)[] | undefined
   /** Set while {@link #paused} for back-pressure: the bytes waiting at the last check, and when that number last fell. */
   #stalledBytes = 0
   #stalledSinceMs = 0
@@ -188,22 +188,31 @@ export abstract class SocketConnection implements Connection {
   protected abstract pauseReading(): void
   protected abstract resumeReading(): void
 
-  /** Passes one message to the receiver. */
-  protected deliver(data: Buffer): void {
+  /** Passes one message to the receiver: the bytes of `chunk` from `start` to `end`. */
+  protected deliver(chunk: Buffer, start: number, end: number): void {
     if (this.#state !== 'open') return
     const { counters } = this.context
     counters.messagesReceived++
-    counters.bytesReceived += data.length
-    if (!isUtf8(data)) {
+    counters.bytesReceived += end - start
+    const text = chunk.toString(undefined, start, end)
+    if (turn.hasMessages) this.#yieldIfLate()
+    turn.hasMessages = true
+    // Invalid bytes are decoded as the replacement character, which few valid texts contain.
+    if (text.includes('\ufffd') && !isUtf8(chunk.subarray(start, end))) {
       this.deliverMalformed(
         new ProtocolViolationError(`Message from ${this.remote} is not valid UTF-8`),
       )
     } else if (this.#paused) {
-      this.#queue(data)
+      this.#queue(text)
     } else {
-      this.#handle(data)
+      this.#handle(text)
     }
-    if (this.#takesTurns && !this.#paused && isTurnOver()) this.#yield()
+    if (turn.mayContinue) this.#yieldIfLate()
+  }
+
+  #yieldIfLate(): void {
+    if (this.#takesTurns && !this.#paused && performance.now() - turn.startedMs > TURN_MS)
+      this.#yield()
   }
 
   #yield(): void {
@@ -226,10 +235,10 @@ export abstract class SocketConnection implements Connection {
     else this.#handle(error)
   }
 
-  #handle(item: Buffer | Error): void {
+  #handle(item: string | Error): void {
     try {
-      if (item instanceof Error) this.#handlers?.malformed(item)
-      else this.#handlers?.message(item.toString())
+      if (typeof item === 'string') this.#handlers?.message(item)
+      else this.#handlers?.malformed(item)
     } catch (error) {
       this.#handlerFailed('Receiver', error)
     }
@@ -247,7 +256,7 @@ export abstract class SocketConnection implements Connection {
     }
   }
 
-  #queue(item: Buffer | Error): void {
+  #queue(item: string | Error): void {
     this.#queued ??= []
     this.#queued.push(item)
   }
@@ -323,11 +332,11 @@ export abstract class SocketConnection implements Connection {
     this.#queued = undefined
     startTurn()
     for (let i = 0; i < inbox.length; i++) {
-      this.#handle(inbox[i] as Buffer | Error)
+      this.#handle(inbox[i] as string | Error)
       if (this.#state !== 'open') break
-      // After the last one too: what has arrived since would be read in this turn.
-      if (this.#takesTurns && !this.#paused && (i === inbox.length - 1 || isTurnOver()))
-        this.#yield()
+      if (i < inbox.length - 1) this.#yieldIfLate()
+      // What has arrived since would be read in this turn.
+      else if (this.#takesTurns && !this.#paused && this.socket.readableLength > 0) this.#yield()
       // Otherwise the answer to this message has filled the buffer again.
       if (this.#paused) {
         this.#queued = inbox.slice(i + 1)
@@ -358,15 +367,22 @@ export abstract class SocketConnection implements Connection {
   }
 }
 
-/** When the connection that is being read from began to be. Messages are handled while it is read, so there is never more than one. */
-let turnStartedMs = 0
-
-function startTurn(): void {
-  turnStartedMs = performance.now()
+/** Of the connection that is being read from. Messages are handled while it is read, so there is never more than one. */
+const turn = {
+  startedMs: 0,
+  /** The first message of a turn needs no look at the clock. */
+  hasMessages: false,
+  /** The system may pass on another chunk at once. Otherwise the turn ends with its last message, and a pause after it would only cost time. */
+  mayContinue: false,
 }
 
-function isTurnOver(): boolean {
-  return performance.now() - turnStartedMs > TURN_MS
+/** A TLS record, bytes. After a shorter chunk, the system turns to other sockets. */
+const FULL_CHUNK_BYTES = 16 * 1024
+
+function startTurn(chunk?: Buffer): void {
+  turn.startedMs = performance.now()
+  turn.hasMessages = false
+  turn.mayContinue = chunk !== undefined && chunk.length >= FULL_CHUNK_BYTES
 }
 
 function endYield(connection: SocketConnection): void {

@@ -85,6 +85,8 @@ export class TurnWriter {
     this.#sent++
     const isLone = this.#sent === 1 && this.#quiet
     if ((isLone || end >= PIECE_BYTES) && this.#sink.writableLength === 0) this.flush()
+    // After the write: the other side is at work meanwhile.
+    openTurn()
     return end - start
   }
 
@@ -144,7 +146,6 @@ export class TurnWriter {
 
   #open(): Buffer {
     if (open.length >= BATCHES_MAX) flushOpen()
-    openTurn()
     open.push(this)
     this.#batch = batches.pop() ?? Buffer.allocUnsafeSlow(BATCH_BYTES)
     return this.#batch

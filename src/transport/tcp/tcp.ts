@@ -161,7 +161,7 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
 
   message(data: Buffer): void {
     this.#hasReceived = true
-    this.deliver(data)
+    this.deliver(data, 0, data.length)
   }
 
   pingReceived(): void {

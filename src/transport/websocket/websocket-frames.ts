@@ -1,7 +1,7 @@
 /**
  * WebSocket data frames (RFC 6455 §5.2) as this transport sends them: one unfragmented, uncompressed binary frame a message.
  *
- * Servers send unmasked frames, clients masked ones. Control frames, fragments and everything inbound are handled by the WebSocket library. Because
+ * Servers send unmasked frames, clients masked ones. The WebSocket library writes the control frames. Because
  * each frame is written whole, the two writers never mix.
  */
 

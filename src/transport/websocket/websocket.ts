@@ -1,9 +1,9 @@
 /**
  * WebSocket transport (`ws`, `wss`): listener and dialer.
  *
- * The `ws` library does the handshake, the parsing of inbound data and the control frames. Outbound messages bypass its sender: they are framed in
- * {@link TurnWriter} and written to the socket that the library reads from, which both HTTP upgrade events provide. Every frame is written whole
- * and nothing is compressed, so the two writers can not interleave within a frame.
+ * The `ws` library does the handshake, the control frames, and the inbound frames that frame-reader.ts leaves to it. Outbound messages bypass its
+ * sender: they are framed in {@link TurnWriter} and written to the socket that the library reads from, which both HTTP upgrade events provide.
+ * Every frame is written whole and nothing is compressed, so the two writers can not interleave within a frame.
  *
  * Any path is accepted, queries are ignored, no subprotocol is ever selected. Messages are sent as binary and accepted as binary or text.
  */
@@ -72,6 +72,7 @@ import type {
 } from '../transport.ts'
 import { withoutQuery } from '../url.ts'
 import { closeReason } from './close-reason.ts'
+import { type LibraryReceiver, readAheadOf } from './frame-reader.ts'
 import { createHttpServer, createHttpsServer } from './http-servers.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
 
@@ -90,12 +91,8 @@ class OwnedWebSocket extends WebSocket {
     super.close(code, isTooLarge ? this.connection?.tooLarge : reason)
   }
 
-  /** The library sets the limit only when it creates a socket. The limit must apply to the length in a frame's header, before the bytes arrive. */
-  set payloadBytesMax(bytes: number) {
-    const { _receiver: receiver } = this as unknown as {
-      readonly _receiver: { _maxPayload: number }
-    }
-    receiver._maxPayload = bytes
+  get receiver(): LibraryReceiver {
+    return (this as unknown as { readonly _receiver: LibraryReceiver })._receiver
   }
 }
 
@@ -124,6 +121,7 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     this.#ws = ws
     this.#receivedBytesMax = receivedBytesMaxOf(init.limits)
     ws.connection = this
+    readAheadOf(ws.receiver, this)
     ws.on('message', onMessage)
     ws.on('pong', onPong)
     ws.on('error', onError)
@@ -138,7 +136,8 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
 
   receiveUpTo(bytesMax: number): void {
     this.#receivedBytesMax = bytesMax
-    this.#ws.payloadBytesMax = bytesMax
+    // The library sets the limit only when it creates a socket. The limit must apply to the length in a frame's header, before the bytes arrive.
+    this.#ws.receiver._maxPayload = bytesMax
   }
 
   async sendStream(source: StreamSource): Promise<void> {
@@ -209,10 +208,10 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     return new SlowConsumerError(waiting, `no answer to a ping for ${this.pongTimeoutMs / 1000} s`)
   }
 
-  received(data: Buffer): void {
+  received(chunk: Buffer, start: number, end: number): void {
     // A peer that sends messages is alive, even if its pong waits behind them.
     this.#pongDueMs = 0
-    this.deliver(data)
+    this.deliver(chunk, start, end)
   }
 
   pongReceived(data: Buffer): void {
@@ -283,7 +282,8 @@ function receivedBytesMaxOf({
 }
 
 function onMessage(this: WebSocket, data: RawData): void {
-  ;(this as OwnedWebSocket).connection?.received(data as Buffer)
+  const payload = data as Buffer
+  ;(this as OwnedWebSocket).connection?.received(payload, 0, payload.length)
 }
 
 function onPong(this: WebSocket, data: Buffer): void {
