@@ -9,6 +9,7 @@ import { Report } from './report.ts'
 import { type Role, startRole } from './role.ts'
 import type { CallClientInput } from './roles/fabric-client.ts'
 import type { FabricNodeInput, FabricNodes } from './roles/fabric-node.ts'
+import { startNats } from './rpc.ts'
 import { summarize } from './statistics.ts'
 
 const IN_FLIGHT = 64
@@ -63,8 +64,8 @@ async function benchHops(report: Report, runs: number, seconds: number): Promise
   for (const each of [local, one, three])
     await each.ask('throughput', { ...load, seconds: WARM_UP_SECONDS })
   for (const [name, far, target] of [
-    ['hop1', one, ''],
-    ['hop3', three, '>= 0.25'],
+    ['hop1', one, '>= 0.5'],
+    ['hop3', three, '>= 0.33'],
   ] as const) {
     const throughput = await measurePairs(
       runs,
@@ -86,8 +87,29 @@ async function benchHops(report: Report, runs: number, seconds: number): Promise
     report.result(`${name}_seq_p50`, 'us', latency.ours)
     report.result(`local_seq_p50_beside_${name}`, 'us', latency.theirs)
   }
+  await besideNats(report, one, runs, seconds)
   for (const each of [local, one, three]) await each.stop()
   for (const node of nodes.reverse()) await node.stop()
+}
+
+/** A request of NATS also passes one process between its client and its service. */
+async function besideNats(
+  report: Report,
+  client: Role<LoadOperations>,
+  runs: number,
+  seconds: number,
+): Promise<void> {
+  const nats = await startNats()
+  if (nats === undefined) return report.note('hop1_vs_nats: skipped: no nats-server')
+  const load = { seconds, inFlight: IN_FLIGHT }
+  await nats.client.ask('throughput', { ...load, seconds: WARM_UP_SECONDS })
+  const outcome = await measurePairs(
+    runs,
+    () => client.ask('throughput', load),
+    () => nats.client.ask('throughput', load),
+  )
+  report.pair('hop1_vs_nats', 'calls/s', ['hop1_calls_beside_nats', 'nats'], outcome, '>= 3')
+  await nats.stop()
 }
 
 /** Nodes with default settings in one process, started one after another: how long after the last start each lists all others. */

@@ -25,7 +25,7 @@ interface Contender {
   stop(): Promise<void>
 }
 
-export async function benchRpc({ runs, seconds }: BenchOptions): Promise<void> {
+export async function benchRpc({ only = '', runs, seconds }: BenchOptions): Promise<void> {
   const report = new Report('rpc')
   const server = await startRole<NodeServer>(role('node-server'))
   const { ws, tcp } = await server.ask('endpoints', undefined)
@@ -33,66 +33,38 @@ export async function benchRpc({ runs, seconds }: BenchOptions): Promise<void> {
   report.note(
     `request frame ${frames.request.length} bytes, response frame ${frames.answer.length} bytes, payload ${PAYLOAD.length} bytes`,
   )
-
-  async function compare(
-    ratio: string,
-    target: string,
-    ours: Contender,
-    theirs: Contender,
-  ): Promise<void> {
-    const names = [ours.name, theirs.name] as const
-    const load = { seconds, inFlight: IN_FLIGHT }
-    for (const { client } of [ours, theirs])
-      await client.ask('throughput', { ...load, seconds: WARM_UP_SECONDS })
+  const rawWs = () => startRaw('raw-ws', frames)
+  const comparisons = [
+    ['rpc_ws_vs_raw_ws', '>= 0.9', ws, rawWs],
+    ['rpc_seq_p50_vs_raw_ws', '<= 1.12', ws, rawWs],
+    ['rpc_tcp_vs_raw_tcp', '>= 0.7', tcp, () => startRaw('raw-tcp', frames)],
+    ['rpc_ws_vs_moleculer', '>= 1.5', ws, startMoleculer],
+    ['rpc_ws_vs_nats', '', ws, startNats],
+  ] as const
+  for (const [ratio, target, url, startTheirs] of comparisons) {
+    if (!ratio.includes(only)) continue
+    const theirs = await startTheirs()
+    if (theirs === undefined) {
+      report.note(`${ratio}: skipped: no nats-server`)
+      continue
+    }
+    const ours = await startRole<LoadOperations>(role('node-client'), { url, payload: PAYLOAD })
+    const isSequential = ratio.includes('_seq_')
+    const measure = (client: Role<LoadOperations>, length: number) =>
+      isSequential
+        ? client.ask('latency', { seconds: length })
+        : client.ask('throughput', { seconds: length, inFlight: IN_FLIGHT })
+    for (const client of [ours, theirs.client]) await measure(client, WARM_UP_SECONDS)
     const outcome = await measurePairs(
       runs,
-      () => ours.client.ask('throughput', load),
-      () => theirs.client.ask('throughput', load),
+      () => measure(ours, seconds),
+      () => measure(theirs.client, seconds),
     )
-    report.pair(ratio, 'calls/s', names, outcome, target)
+    const name = `${isSequential ? 'seq_p50_' : ''}${theirs.name}`
+    const unit = isSequential ? 'us' : 'calls/s'
+    report.pair(ratio, unit, [`mpreg_beside_${name}`, name], outcome, target)
+    await Promise.all([ours.stop(), theirs.stop()])
   }
-
-  const rawWs = await startRaw('raw-ws', frames)
-  const overWs = await startOurs('ws_mpreg', ws)
-  await compare('rpc_ws_vs_raw_ws', '>= 0.9', overWs, rawWs)
-
-  for (const { client } of [overWs, rawWs])
-    await client.ask('latency', { seconds: WARM_UP_SECONDS })
-  const latency = await measurePairs(
-    runs,
-    () => overWs.client.ask('latency', { seconds }),
-    () => rawWs.client.ask('latency', { seconds }),
-  )
-  report.pair(
-    'rpc_seq_p50_vs_raw_ws',
-    'us',
-    ['seq_p50_mpreg', 'seq_p50_raw_ws'],
-    latency,
-    '<= 1.25',
-  )
-  await rawWs.stop()
-
-  const rawTcp = await startRaw('raw-tcp', frames)
-  const overTcp = await startOurs('tcp_mpreg', tcp)
-  await compare('rpc_tcp_vs_raw_tcp', '>= 0.7', overTcp, rawTcp)
-  await Promise.all([rawTcp.stop(), overTcp.stop()])
-
-  const moleculer = await startMoleculer()
-  await compare(
-    'rpc_ws_vs_moleculer',
-    '>= 1.5',
-    { ...overWs, name: 'ws_mpreg_beside_moleculer' },
-    moleculer,
-  )
-  await moleculer.stop()
-
-  const nats = await startNats()
-  if (nats === undefined) report.note('nats: skipped: no nats-server')
-  else {
-    await compare('rpc_ws_vs_nats', '', { ...overWs, name: 'ws_mpreg_beside_nats' }, nats)
-    await nats.stop()
-  }
-  await overWs.stop()
   await server.stop()
   report.print()
 }
@@ -117,11 +89,6 @@ async function recordFrames(
   if (!request?.includes(PAYLOAD) || !answer?.includes(PAYLOAD))
     throw new Error('the recorder saw no call')
   return { request, answer }
-}
-
-async function startOurs(name: string, url: string): Promise<Contender> {
-  const client = await startRole<LoadOperations>(role('node-client'), { url, payload: PAYLOAD })
-  return { name, client, stop: () => client.stop() }
 }
 
 async function startRaw(
@@ -152,7 +119,8 @@ async function startMoleculer(): Promise<Contender> {
   return { name: 'moleculer', client, stop: () => stopBoth(client, server) }
 }
 
-async function startNats(): Promise<Contender | undefined> {
+/** Request and reply through a broker; undefined: none is installed. */
+export async function startNats(): Promise<Contender | undefined> {
   const broker = await startNatsBroker()
   if (broker === undefined) return undefined
   const { url } = broker
