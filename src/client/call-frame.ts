@@ -7,7 +7,7 @@
  * id as label, which no argument can contain.
  */
 import { listedNames, type TraceContext } from '../base/index.ts'
-import { encodeRpcRequest } from '../wire/browser.ts'
+import { CALL_LABEL, encodeJson, encodePlainCall, encodeRpcRequest } from '../wire/browser.ts'
 
 /** Selects one of several functions, and passes arguments by name. */
 export interface CallTarget {
@@ -25,8 +25,9 @@ export interface CallTarget {
   readonly routingTopic?: string | undefined
 }
 
-const LABEL = '@call'
-const QUOTED = `"${LABEL}`
+const QUOTED = `"${CALL_LABEL}`
+/** Any function of the name, with positional arguments only. */
+export const NO_TARGET: CallTarget = {}
 
 /** @throws EncodingError for an argument without a JSON form */
 export function encodeCall(
@@ -36,8 +37,14 @@ export function encodeCall(
   target: CallTarget,
   trace?: TraceContext,
 ): string {
-  const text = encodeAs(LABEL, u, fun, args, target, trace)
-  return isAmbiguous(text) ? encodeAs(u, u, fun, args, target, trace) : text
+  if (target === NO_TARGET && trace === undefined && args.length > 0) {
+    const argsText = encodeJson(args)
+    if (!mayHoldLabel(argsText, 0)) return encodePlainCall(u, fun, argsText)
+  }
+  const text = encodeAs(CALL_LABEL, u, fun, args, target, trace)
+  return mayHoldLabel(text, text.indexOf(QUOTED) + 1)
+    ? encodeAs(u, u, fun, args, target, trace)
+    : text
 }
 
 function encodeAs(
@@ -57,9 +64,9 @@ function encodeAs(
   return encodeRpcRequest(u, [whole], undefined, trace)
 }
 
-/** Whether a string besides the label itself begins like it, or could once its escapes are read: raw arguments may contain escapes. */
-function isAmbiguous(text: string): boolean {
-  return text.includes(QUOTED, text.indexOf(QUOTED) + 1) || text.includes('\\u')
+/** Whether a string from `from` on begins like the label, or could once its escapes are read: raw arguments may contain escapes. */
+function mayHoldLabel(text: string, from: number): boolean {
+  return text.includes(QUOTED, from) || text.includes('\\u')
 }
 
 /** Programs without type checks may also pass one string, with commas between several names. */

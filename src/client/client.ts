@@ -30,6 +30,7 @@ import {
   parseJson,
   type RawJson,
   type Row,
+  scanPlainResult,
   type WaitFor,
   type WaitTarget,
 } from '../wire/browser.ts'
@@ -46,7 +47,7 @@ import type {
   Response,
 } from './api.ts'
 import type { CacheOptions } from './cache/cache-api.ts'
-import { encodeCall } from './call-frame.ts'
+import { encodeCall, NO_TARGET } from './call-frame.ts'
 import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
 import { ClientBase, type SubscribeArguments } from './client-base.ts'
 import type { Moment } from './elapsed-time.ts'
@@ -75,7 +76,7 @@ import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from
 export const REQUEST_TIMEOUT_MS = 35_000
 /** How long an acknowledgement of publish, subscribe and unsubscribe may take. */
 const ACK_TIMEOUT_MS = 10_000
-const NO_OPTIONS: CallOptions = {}
+const NO_OPTIONS: CallOptions = NO_TARGET
 const PENDING_MAX = 10_000
 /** Nodes of the Python implementation drop a connection that sends no frame for 60 s. */
 const HEARTBEAT_AFTER_MS = 30_000
@@ -323,7 +324,7 @@ export class NodeClient extends ClientBase {
     this.#lastHeard = this.#env.clock.wall()
     let frame: ResponseFrame
     try {
-      frame = parseJson(text) as ResponseFrame
+      frame = scanPlainResult(text) ?? (parseJson(text) as ResponseFrame)
     } catch (error) {
       this.#badFrame(error)
       return
@@ -453,6 +454,7 @@ export class NodeClient extends ClientBase {
         resolve: resolve as Pending['resolve'],
         reject,
         timeoutMs,
+        place: undefined,
         handle: undefined,
         sent: text === undefined,
         unhook: undefined,
@@ -468,10 +470,10 @@ export class NodeClient extends ClientBase {
         const unhook = () => signal.removeEventListener('abort', abort)
         pending.unhook = unhook
       }
-      this.#pending.set(pending.u, pending)
+      pending.place = this.#pending.set(pending.u, pending)
       if (!pending.sent) this.#transmit(pending)
       // The node is working by now; the client does its book-keeping meanwhile.
-      if (this.#pending.get(pending.u) === pending)
+      if (pending.place.value === pending)
         pending.handle = this.#deadlines.add(pending, this.#env.clock.monotonic() + timeoutMs)
     })
   }
@@ -499,7 +501,7 @@ export class NodeClient extends ClientBase {
 
   /** The caller settles its promise. */
   #unregister(pending: Pending): void {
-    this.#pending.delete(pending.u)
+    this.#pending.remove(pending.place)
     if (pending.handle !== undefined) this.#deadlines.remove(pending.handle)
     pending.unhook?.()
   }

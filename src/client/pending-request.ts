@@ -1,5 +1,5 @@
 /** A request that waits for its answer. */
-import type { DeadlineHandle } from '../base/index.ts'
+import type { DeadlineHandle, MapHandle } from '../base/index.ts'
 import {
   CLOSE_GOING_AWAY,
   type CloseInfo,
@@ -35,6 +35,8 @@ export interface Pending {
   readonly resolve: (value: never) => void
   readonly reject: (error: unknown) => void
   readonly timeoutMs: number
+  /** Among the requests that wait. */
+  place: MapHandle | undefined
   handle: DeadlineHandle<Pending> | undefined
   sent: boolean
   unhook: (() => void) | undefined

@@ -69,13 +69,16 @@ export class Cancellation {
 
   /** Only calls whose signal is read pay for its listener. */
   add(listener: (reason: Error) => void): void {
-    this.#listeners ??= []
-    this.#listeners.push(listener)
+    // Most requests have one listener, and `push` would make room for seventeen.
+    if (this.#listeners === undefined) this.#listeners = [listener]
+    else this.#listeners.push(listener)
   }
 
   remove(listener: (reason: Error) => void): void {
     const at = this.#listeners?.indexOf(listener) ?? -1
-    if (at >= 0) this.#listeners?.splice(at, 1)
+    if (at < 0) return
+    if (this.#listeners?.length === 1) this.#listeners = undefined
+    else this.#listeners?.splice(at, 1)
   }
 
   abort(reason: Error): void {

@@ -50,6 +50,7 @@ export {
   numberedCall,
   REPEAT_UNKNOWN,
 } from './rpc/machine-frames.ts'
+export { CALL_LABEL, encodePlainCall, scanPlainResult } from './rpc/plain-call.ts'
 export {
   answeredError,
   messageWithCause,

@@ -49,6 +49,15 @@ describe('a map of what comes and goes', () => {
     expect(looks.count).toBeLessThan(2 * entries)
   })
 
+  it('removes an entry by its handle once, and never a later entry of the same key', () => {
+    const map = new TransientMap<{ readonly key: string }>()
+    const first = map.add('a', { key: 'first' })
+    expect(map.remove(first)).toBe(true)
+    map.set('a', { key: 'second' })
+    expect(map.remove(first)).toBe(false)
+    expect([map.size, map.get('a')]).toEqual([1, { key: 'second' }])
+  })
+
   it('deleting while going through the values disturbs nothing', () => {
     const map = new TransientMap<{ readonly key: string }>()
     for (let i = 0; i < 500; i++) map.set(`k${i}`, { key: `k${i}` })

@@ -17,21 +17,33 @@ export class TransientMap<V extends object> {
     return this.#places.get(key)?.value
   }
 
-  set(key: string, value: V): void {
+  set(key: string, value: V): MapHandle {
     const place = this.#places.get(key)
     if (place?.value !== undefined) {
       place.value = value
-      return
+      return place
     }
     // A key that is added again counts as new.
     if (place !== undefined) this.#places.delete(key)
-    this.#places.set(key, { value })
+    return this.add(key, value)
+  }
+
+  /** As {@link set} for a key that was never used, such as a new id. Neither this nor {@link remove} searches for the key. */
+  add(key: string, value: V): MapHandle {
+    const place = { value }
+    this.#places.set(key, place)
     this.#size++
+    return place
   }
 
   /** True when there was an entry. */
   delete(key: string): boolean {
-    const place = this.#places.get(key)
+    return this.remove(this.#places.get(key))
+  }
+
+  /** True when the entry was still there. @param handle of this map */
+  remove(handle: MapHandle | undefined): boolean {
+    const place = handle as Place<V> | undefined
     if (place?.value === undefined) return false
     place.value = undefined
     this.#size--
@@ -57,6 +69,11 @@ export class TransientMap<V extends object> {
       for (const [key, place] of this.#places) if (place.value !== undefined) left.set(key, place)
     this.#places = left
   }
+}
+
+/** The position of an entry in a map. */
+export interface MapHandle {
+  readonly value: object | undefined
 }
 
 interface Place<V> {

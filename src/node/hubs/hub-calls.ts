@@ -30,7 +30,7 @@ export interface HubCallsDeps {
   readonly clusterId: string
   readonly hubs: Pick<Hubs, 'linkedHubsReceived' | 'publicationHubs' | 'uplinks'>
   clusterOf(nodeId: string): string | undefined
-  readonly calls: Pick<Forwarder, 'caller'>
+  readonly calls: Pick<Forwarder, 'functionAt'>
   readonly callNode: CallNode
   /** A known node that has the function. */
   next(selector: Selector): FunctionEntry | undefined
@@ -79,7 +79,9 @@ export function createHubCalls(deps: HubCallsDeps) {
         async call(cmd, args, kwargs, call) {
           let answer: unknown
           for (const hub of hubs.uplinks()) {
-            answer = await deps.calls.caller(entryAt(hub, selector), true)(cmd, args, kwargs, call)
+            answer = await deps.calls
+              .functionAt(entryAt(hub, selector), true)
+              .call(cmd, args, kwargs, call)
             const failure = wayFailure(answer)
             if (log.debugOn)
               log.debug(`call handed to hub fun=${fun} hub=${hub} outcome=${failure ?? 'answered'}`)
@@ -88,7 +90,7 @@ export function createHubCalls(deps: HubCallsDeps) {
           // A node of this cluster may have announced it a moment ago.
           await deps.level()
           const found = deps.next(selector)
-          if (found !== undefined) return deps.calls.caller(found, false)(cmd, args, kwargs, call)
+          if (found !== undefined) return deps.calls.functionAt(found).call(cmd, args, kwargs, call)
           if (wayFailure(answer) !== NOT_FOUND) return answer
           const details = `Command not found: ${fun}`
           throw new RpcError({

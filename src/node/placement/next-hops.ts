@@ -7,7 +7,7 @@ interface FailedDial {
   /** Monotonic ms. */
   readonly atMs: number
   /** The neighbour that led there instead. */
-  readonly hop: string | undefined
+  hop: string | undefined
 }
 
 /** A node that could not be dialed is not dialed again within this time if a neighbour leads there, ms. */
@@ -89,9 +89,9 @@ export class NextHops {
     const failed = this.#failedDials.get(id)
     if (failed === undefined || this.#env.clock.monotonic() - failed.atMs >= RETRY_MS)
       return undefined
-    return failed.hop !== undefined && this.#isNear(failed.hop)
-      ? failed.hop
-      : this.find(id, [this.#fabric.nodeId])
+    if (failed.hop === undefined || !this.#isNear(failed.hop))
+      failed.hop = this.find(id, [this.#fabric.nodeId])
+    return failed.hop
   }
 
   /** A link to the node was made, whoever dialed. */

@@ -60,7 +60,7 @@ export class RemoteCalls {
     this.callNode = createNodeCalls(env, this.forwarder)
     this.hubs = this.#createHubCalls()
     this.placements.connect({
-      caller: (entry) => this.forwarder.caller(entry),
+      functionAt: (entry) => this.forwarder.functionAt(entry),
       beyond: (selector, explain) => this.hubs?.find(selector, explain),
     })
     this.pubsub = this.#createPubsub()

@@ -45,7 +45,9 @@ import {
   type RefusedRow,
   RPC_CODES,
   RpcError,
+  type RpcRequest,
   type Subscription,
+  scanRpcRequest,
 } from '../../wire/index.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
 import type { ClientCalls } from '../processes/calls/client-calls.ts'
@@ -188,6 +190,12 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
   }
 
   message(text: string): void {
+    const plain = this.machineCalls === undefined ? scanRpcRequest(text) : undefined
+    if (plain !== undefined) {
+      this.#deps.records.counters.rpc++
+      this.#execute(plain)
+      return
+    }
     let frame: Frame
     try {
       frame = this.#peer?.link === undefined ? parseFrame(text) : glanceAtFrame(text)
@@ -341,23 +349,33 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
   }
 
   #rpc(frame: Frame, text: string): void {
-    const { fabric, records } = this.#deps
-    records.counters.rpc++
-    let request: ReturnType<typeof decodeRpcRequest>
+    this.#deps.records.counters.rpc++
+    let request: RpcRequest
     try {
       request = decodeRpcRequest(frame, text)
     } catch (error) {
       this.#refuse(frame.u, error)
       return
     }
-    const { log } = records
+    if (this.machineCalls === undefined || this.#isNode) {
+      this.#execute(request)
+      return
+    }
+    this.#logStart(request)
+    this.machineCalls.call(request, frame, text)
+  }
+
+  #execute(request: RpcRequest): void {
+    this.#logStart(request)
+    this.#deps.fabric.requests.execute(request, this, (answer) => this.answer(request.u, answer))
+  }
+
+  #logStart({ cmds, u }: RpcRequest): void {
+    const { log } = this.#deps.records
     if (log.debugOn)
       log.debug(
-        `request started u=${request.u} from=${this.label} commands=${request.cmds.map(({ fun }) => fun).join(',')}`,
+        `request started u=${u} from=${this.label} commands=${cmds.map(({ fun }) => fun).join(',')}`,
       )
-    if (this.machineCalls === undefined || this.#isNode)
-      fabric.requests.execute(request, this, (answer) => this.answer(request.u, answer))
-    else this.machineCalls.call(request, frame, text)
   }
 
   /** Sends the answer to a request, or an error if it is too large. */

@@ -7,6 +7,7 @@
  */
 import { DeadlineQueue, LinkedList, type Tracer, type TraceSpan } from '../../base/index.ts'
 import {
+  bareRequest,
   type Command,
   encodeRpcError,
   RPC_CODES,
@@ -141,7 +142,7 @@ export class Executor {
       outcome.failed(new RpcError(refused), refused)
       return () => {}
     }
-    const request = { ...BARE_REQUEST, u: requestId, cmds: [cmd] }
+    const request = bareRequest(requestId, cmd)
     const limitMs = Math.min(remainingMs, this.#options.deadlineMs)
     const run = new CommandRun(this.#host, request, source, limitMs, outcome, span)
     if (reporter !== undefined) run.reporters = { reporterOf: () => reporter }
@@ -239,13 +240,6 @@ export class Executor {
     run.start()
   }
 }
-
-const BARE_REQUEST = {
-  return_intermediate_results: false,
-  intermediate_result_callback_topic: null,
-  include_execution_summary: false,
-  debug_mode: false,
-} as const
 
 /** How long a caller that met a full queue should wait, seconds: about the time a few typical calls need. */
 const RETRY_AFTER_SECONDS = 0.1

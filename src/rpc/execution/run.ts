@@ -20,7 +20,7 @@ import {
   type RpcErrorObject,
   type RpcRequest,
 } from '../../wire/index.ts'
-import { type Caller, Cancellation, RunningCall } from '../call.ts'
+import { type CalledFunction, type Caller, Cancellation, RunningCall } from '../call.ts'
 import type {
   CommandTargets,
   RemoteFunction,
@@ -213,25 +213,29 @@ export abstract class Run {
     args: readonly unknown[],
     kwargs: Readonly<Record<string, unknown>>,
   ): unknown {
-    const { host, request, source } = this
-    host.counters.commands++
-    const deadlineMs = this.startedMs + this.limitMs
-    const now = host.deps.env.clock.monotonic
-    const call = new RunningCall(
-      request.u,
-      cmd.name,
-      source.caller,
-      deadlineMs,
-      fn,
-      this.cancellation,
-      now,
-    )
-    if (this.reporters !== undefined) call.reporter = this.reporters.reporterOf(cmd)
+    const call = this.beginCall(cmd, fn)
     if (this.span === undefined) return this.#invoke(cmd, fn, args, kwargs, call)
     const span = this.commandSpan(cmd, this.span)
     const work = (): unknown => this.#invoke(cmd, fn, args, kwargs, call)
     call.span = span ?? this.span
     return span === undefined ? this.span.within(work) : watched(span, work)
+  }
+
+  /** Counts a command, and makes the call as its function sees it. */
+  protected beginCall(cmd: Command, fn: CalledFunction): RunningCall {
+    const { host, request, source } = this
+    host.counters.commands++
+    const call = new RunningCall(
+      request.u,
+      cmd.name,
+      source.caller,
+      this.startedMs + this.limitMs,
+      fn,
+      this.cancellation,
+      host.deps.env.clock.monotonic,
+    )
+    if (this.reporters !== undefined) call.reporter = this.reporters.reporterOf(cmd)
+    return call
   }
 
   /** The span of a command in a traced request. Undefined: the request has no other command, and the command shares its span. */

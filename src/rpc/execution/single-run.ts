@@ -9,6 +9,7 @@ import {
   type RpcRequest,
   remoteFailure,
 } from '../../wire/index.ts'
+import type { RemoteOutcome } from '../forwarding/command-targets.ts'
 import { type RequestSource, Run, type RunHost } from './run.ts'
 
 /** A command that is aborted after this share of its time was too slow: messages take their time both ways. */
@@ -17,6 +18,8 @@ const EXPIRED_SHARE = 0.95
 const LONG_MS = 1_000
 /** How every implementation prints the failure of a function that ran on another node. */
 const FAILURE_START = '{"error"'
+/** The command is on its way to another node, and the run gets its outcome without a promise. */
+const SENT = Symbol('sent')
 
 /** Receives the outcome of a command that ran for another node. */
 export interface CommandOutcome {
@@ -29,32 +32,44 @@ abstract class OneCommandRun extends Run {
     const cmd = this.request.cmds[0] as Command
     try {
       const outcome = this.begin(cmd)
-      if (!isThenable(outcome)) {
-        this.succeed(cmd, outcome)
-        return
-      }
-      Promise.resolve(outcome).then(
-        (value) => {
-          if (!this.answered) this.succeed(cmd, value)
-        },
-        (error: unknown) => this.rejected(this.begun, error),
-      )
+      if (isThenable(outcome)) this.#await(cmd, outcome)
+      else if (outcome !== SENT) this.succeed(cmd, outcome)
     } catch (error) {
       this.failToStart(error)
     }
     if (!this.answered) this.wait()
   }
 
-  /** The function's result, or a promise of it. */
+  #await(cmd: Command, outcome: PromiseLike<unknown>): void {
+    Promise.resolve(outcome).then(
+      (value) => {
+        if (!this.answered) this.succeed(cmd, value)
+      },
+      (error: unknown) => this.rejected(this.begun, error),
+    )
+  }
+
+  /** The function's result, a promise of it, or {@link SENT}. */
   protected abstract begin(cmd: Command): unknown
   protected abstract succeed(cmd: Command, value: unknown): void
 }
 
 /** One command whose result is the whole answer to a client. */
-export class SingleRun extends OneCommandRun {
+export class SingleRun extends OneCommandRun implements RemoteOutcome {
   protected begin(cmd: Command): unknown {
     const fn = this.host.targets.find(cmd, this.source.caller)
-    return this.perform(cmd, fn, cmd.args, cmd.kwargs)
+    if (!('remote' in fn) || fn.start === undefined || this.span !== undefined)
+      return this.perform(cmd, fn, cmd.args, cmd.kwargs)
+    fn.start(cmd, this.beginCall(cmd, fn), this)
+    return SENT
+  }
+
+  resolve(value: RawJson): void {
+    if (!this.answered) this.succeed(this.request.cmds[0] as Command, value)
+  }
+
+  reject(error: Error): void {
+    this.fail(error)
   }
 
   protected succeed(cmd: Command, value: unknown): void {
@@ -94,9 +109,13 @@ export class CommandRun extends OneCommandRun {
   }
 
   protected begin(cmd: Command): unknown {
-    const perform = () =>
-      this.perform(cmd, this.host.targets.findHere(cmd, this.source.caller), cmd.args, cmd.kwargs)
-    return this.#execution === undefined ? perform() : this.#execution.within(perform)
+    if (this.#execution === undefined) return this.#performHere(cmd)
+    return this.#execution.within(() => this.#performHere(cmd))
+  }
+
+  #performHere(cmd: Command): unknown {
+    const fn = this.host.targets.findHere(cmd, this.source.caller)
+    return this.perform(cmd, fn, cmd.args, cmd.kwargs)
   }
 
   protected succeed({ fun }: Command, value: unknown): void {

@@ -36,6 +36,7 @@ import {
   bundleFrame,
   isReadable,
   messageOf,
+  NO_CLUSTERS,
   NO_METADATA,
   NO_TRACES,
   type Outcome,
@@ -149,18 +150,21 @@ export class Bundles {
     )
   }
 
-  #unbundled(
-    { deadline_ms: _, ...request }: BundledRequest,
-    target_node: string,
-    reply_to: string,
-  ): FabricRpcRequest {
+  /** Member by member: V8 copies a spread after another member slowly. */
+  #unbundled(request: BundledRequest, target_node: string, reply_to: string): FabricRpcRequest {
     return {
       kind: 'rpc-request',
-      ...request,
+      request_id: request.request_id,
+      command: request.command,
+      args: request.args,
+      kwargs: request.kwargs,
+      resources: request.resources,
+      function_id: request.function_id,
+      version_constraint: request.version_constraint,
       target_cluster: this.#parts.place.clusterId,
       target_node,
       reply_to,
-      federation_path: [],
+      federation_path: NO_CLUSTERS,
       federation_remaining_hops: null,
     }
   }
@@ -207,8 +211,9 @@ export class Bundles {
       const one = responses[call] as BundledResponse
       const { request_id: requestId } = one
       const metadata = metadataOf(call, traces)
-      if (outgoing.isPending(requestId)) {
-        outgoing.answered(requestId, isReadable(one) ? one : undefined, path, traceHopsIn(metadata))
+      const pending = outgoing.pending(requestId)
+      if (pending !== undefined) {
+        outgoing.answered(pending, isReadable(one) ? one : undefined, path, traceHopsIn(metadata))
         continue
       }
       const whole = {

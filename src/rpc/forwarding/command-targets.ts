@@ -1,6 +1,6 @@
 /** Which function runs a command: one of this node, or one of another node. If there is none, the error explains why. */
 
-import type { Command } from '../../wire/index.ts'
+import type { Command, RawJson } from '../../wire/index.ts'
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { Caller, RunningCall } from '../call.ts'
 import type { NotFoundExplanation } from '../functions/not-found.ts'
@@ -20,6 +20,14 @@ export interface RemoteFunction {
     kwargs: Readonly<Record<string, unknown>>,
     call: RunningCall,
   ): Promise<unknown>
+  /** The same without a promise, for a command with its own arguments. `outcome` may be called before this returns. */
+  start?(cmd: Command, call: RunningCall, outcome: RemoteOutcome): void
+}
+
+/** Settles a call to another node. */
+export interface RemoteOutcome {
+  resolve(value: RawJson): void
+  reject(error: Error): void
 }
 
 /** Where a command runs. */

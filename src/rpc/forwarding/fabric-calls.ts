@@ -38,6 +38,7 @@ import {
 } from '../../wire/index.ts'
 
 const TOPIC_RESPONSE = 'mpreg.rpc.response'
+export const NO_CLUSTERS: readonly string[] = []
 export const NO_TRACES: readonly BundledTrace[] = []
 export const NO_METADATA = new RawJson('{}')
 
@@ -283,14 +284,15 @@ export function responseBundle(
 ): ResponseBundle {
   const answers = items.map(({ outcome, request }) => ({
     request_id: request.request_id,
-    ...outcome,
+    success: outcome.success,
+    result: outcome.result,
+    error: outcome.error,
   }))
-  const traces = items.flatMap(
-    ({ headers: { metadata }, request: { command } }, call): readonly BundledTrace[] => {
-      const hops = traceHopsIn(metadata)
-      return hops === undefined ? NO_TRACES : [{ call, command, metadata: metadataOfHops(hops) }]
-    },
-  )
+  const traces: BundledTrace[] = []
+  items.forEach(({ headers: { metadata }, request: { command } }, call) => {
+    const hops = traceHopsIn(metadata)
+    if (hops !== undefined) traces.push({ call, command, metadata: metadataOfHops(hops) })
+  })
   return {
     kind: 'rpc-responses',
     count: answers.length,

@@ -238,7 +238,8 @@ function call(
   running.span = span
   const from = forwarders.get('ws://a') as Forwarder
   return from
-    .caller(first)(cmd, cmd.args, cmd.kwargs, running)
+    .functionAt(first)
+    .call(cmd, cmd.args, cmd.kwargs, running)
     .then((value) => (value as RawJson).parse())
 }
 

@@ -52,6 +52,7 @@ import {
 import { ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { OutgoingCalls, type OutgoingCallsSnapshot } from './outgoing-calls.ts'
+import { RemoteEndpoint } from './remote-endpoint.ts'
 import { reportIn } from './remote-partial-results.ts'
 import { Replies } from './replies.ts'
 
@@ -87,9 +88,9 @@ export class Forwarder {
     })
   }
 
-  /** How to call a function on another node. @param isOnly no other node can replace it */
-  caller(target: FunctionEntry, isOnly = false): RemoteFunction['call'] {
-    return this.#outgoing.caller(target, isOnly)
+  /** A function on another node. @param isOnly no other node can replace it */
+  functionAt(target: FunctionEntry, isOnly = false): RemoteFunction {
+    return new RemoteEndpoint(this.#outgoing, target, isOnly)
   }
 
   /** A fabric message of type `rpc`. @param scan of the text it came as; undefined when it came as an object */
@@ -182,11 +183,12 @@ export class Forwarder {
   receiveResponse(message: FabricMessage, glance: ResponseGlance, scan: FrameScan): void {
     const { observer, place } = this.#parts
     const { reply_to: replyTo, request_id: requestId, routing_path: path } = glance
-    if (this.#outgoing.isPending(requestId)) {
+    const call = this.#outgoing.pending(requestId)
+    if (call !== undefined) {
       const whole = wholeResponse(glance, message, this.#env.clock.wall())
       if (whole === undefined) this.#counts.malformed++
       const hops = traceHopsIn(message.headers.metadata)
-      return this.#outgoing.answered(requestId, whole, path, hops)
+      return this.#outgoing.answered(call, whole, path, hops)
     }
     if (replyTo === place.nodeId || replyTo === '') {
       if (!this.#receivePartialResults(message, glance)) this.#counts.late_answers++
@@ -375,7 +377,7 @@ export class Forwarder {
     if (report === undefined || response === undefined) return false
     const { kind, requestId } = report
     if (kind === 'room') return this.#incoming.partsTaken(requestId, response)
-    const reception = this.#outgoing.receiverOf(requestId)
+    const reception = this.#outgoing.pending(requestId)?.reception
     reception?.receive(response.result, (taken) =>
       this.#replies.acknowledgeParts(requestId, taken, response, message.headers),
     )

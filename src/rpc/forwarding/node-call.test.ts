@@ -36,13 +36,19 @@ function setUp() {
   )
   const waiting: PromiseWithResolvers<unknown>[] = []
   const callNode = createNodeCalls(env, {
-    caller: () => (_cmd, _args, _kwargs, call) => {
-      const answer = Promise.withResolvers<unknown>()
-      waiting.push(answer)
-      if (call.abortReason !== undefined) answer.reject(call.abortReason)
-      call.onAbort(answer.reject)
-      return answer.promise
-    },
+    functionAt: () => ({
+      remote: true,
+      name: 'f',
+      versionText: '1.0.0',
+      clusterId: 'c',
+      call(_cmd, _args, _kwargs, call) {
+        const answer = Promise.withResolvers<unknown>()
+        waiting.push(answer)
+        if (call.abortReason !== undefined) answer.reject(call.abortReason)
+        call.onAbort(answer.reject)
+        return answer.promise
+      },
+    }),
   })
   const listeners = () => getEventListeners(parent.signal, 'abort').length
   return { env, cancellation, parent, waiting, callNode, listeners }

@@ -20,7 +20,7 @@ export type CallNode = (
 /** The promise resolves like that of a remote function, and rejects with RpcError 1004 on a timeout. */
 export function createNodeCalls(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
-  calls: Pick<Forwarder, 'caller'>,
+  calls: Pick<Forwarder, 'functionAt'>,
 ): CallNode {
   return async (
     target,
@@ -65,7 +65,7 @@ export function createNodeCalls(
       routing_topic: null,
     }
     try {
-      return await calls.caller(target, true)(command, args, kwargs, call)
+      return await calls.functionAt(target, true).call(command, args, kwargs, call)
     } finally {
       cancelTimer()
       parent.signal.removeEventListener('abort', abandon)

@@ -1,9 +1,13 @@
 /** One command that is sent to the nodes that may run it, one after another, until one has answered. */
-import type { DeadlineHandle, TraceSpan } from '../../base/index.ts'
+import type { DeadlineHandle, MapHandle, TraceSpan } from '../../base/index.ts'
 import type { Plan } from '../../fabric/index.ts'
-import type { BundledRequest, Command, RawJson } from '../../wire/index.ts'
+import { type BundledRequest, type Command, encodeJson, RawJson } from '../../wire/index.ts'
 import type { RunningCall } from '../call.ts'
+import { hasNoKeys } from '../functions/parameters.ts'
+import type { RemoteOutcome } from './command-targets.ts'
 import type { PartialResultReceiver } from './remote-partial-results.ts'
+
+const NO_KWARGS = new RawJson('{}')
 
 /** The state of the call; outgoing-calls.ts changes it. */
 export class OutgoingCall {
@@ -12,8 +16,7 @@ export class OutgoingCall {
   readonly kwargs: RawJson
   /** The command as the executor of this node runs it. */
   readonly running: RunningCall
-  readonly resolve: (value: RawJson) => void
-  readonly reject: (error: Error) => void
+  readonly outcome: RemoteOutcome
   /** No other node can replace the first. */
   readonly isOnly: boolean
   readonly #abandon: (call: OutgoingCall, reason: Error) => void
@@ -28,8 +31,8 @@ export class OutgoingCall {
   sentMs = 0
   /** It went by neighbours, without a link to its node: it may end at a node that knows no further way. */
   isIndirect = false
-  /** It was sent, or is about to be, and waits for its answer. */
-  isPending = false
+  /** Its place among the pending calls. */
+  pending: MapHandle | undefined
   requestId = ''
   target = ''
   /** The neighbour it was sent to. */
@@ -43,24 +46,26 @@ export class OutgoingCall {
   /** Undefined: the caller waits for the result only. */
   reception: PartialResultReceiver | undefined
 
+  /** @throws EncodingError for an argument without a JSON form */
   constructor(
     command: Command,
-    args: RawJson,
-    kwargs: RawJson,
     running: RunningCall,
-    resolve: (value: RawJson) => void,
-    reject: (error: Error) => void,
+    outcome: RemoteOutcome,
     isOnly: boolean,
     abandon: (call: OutgoingCall, reason: Error) => void,
   ) {
     this.command = command
-    this.args = args
-    this.kwargs = kwargs
+    this.args = new RawJson(encodeJson(command.args))
+    this.kwargs = hasNoKeys(command.kwargs) ? NO_KWARGS : new RawJson(encodeJson(command.kwargs))
     this.running = running
-    this.resolve = resolve
-    this.reject = reject
+    this.outcome = outcome
     this.isOnly = isOnly
     this.#abandon = abandon
+  }
+
+  /** It was sent, or is about to be, and waits for its answer. */
+  get isPending(): boolean {
+    return this.pending?.value !== undefined
   }
 
   requestAt(nowMs: number): BundledRequest {

@@ -15,7 +15,7 @@ import {
 import { canForward, originHeaders } from '../../fabric/index.ts'
 import {
   type BundledTrace,
-  encodeJson,
+  type Command,
   type FabricMessage,
   type FabricRpcResponse,
   type FunctionEntry,
@@ -23,23 +23,25 @@ import {
   isBundled,
   MpregError,
   metadataOfTraces,
-  RawJson,
+  type RawJson,
   RPC_CODES,
   RpcError,
   requestsText,
   rpcPayloads,
   withTraceContext,
 } from '../../wire/index.ts'
+import type { RunningCall } from '../call.ts'
 import { selectorOf } from '../functions/selector.ts'
 import { callSpan, dialSpan } from '../spans.ts'
 import type { CallerNames } from './caller-names.ts'
-import type { RemoteFunction } from './command-targets.ts'
+import type { RemoteOutcome } from './command-targets.ts'
 import {
   BUNDLED_CHARACTERS_MAX,
   bundleFrame,
   ENVELOPE_BYTES,
   errorValue,
   messageOf,
+  NO_CLUSTERS,
   NO_METADATA,
   NO_TRACES,
 } from './fabric-calls.ts'
@@ -80,7 +82,6 @@ const UNSENT = new Error('it could not be sent')
 /** Longest part of another node's error that a span records. */
 const FAILURE_CHARACTERS_MAX = 500
 const NO_PEER = 'no_peer_for_next_hop'
-const NO_CLUSTERS: readonly string[] = []
 const TOPIC_CANCEL = 'mpreg.rpc.cancel'
 
 export class OutgoingCalls {
@@ -112,31 +113,24 @@ export class OutgoingCalls {
     })
   }
 
-  /** How to call a function on another node. @param isOnly no other node can replace it */
-  caller(target: FunctionEntry, isOnly: boolean): RemoteFunction['call'] {
-    return (command, args, kwargs, running) =>
-      new Promise((resolve, reject) => {
-        const outgoing = new OutgoingCall(
-          command,
-          new RawJson(encodeJson(args)),
-          new RawJson(encodeJson(kwargs)),
-          running,
-          resolve,
-          reject,
-          isOnly,
-          this.#abandon,
-        )
-        this.#send(outgoing, target)
-      })
+  /**
+   * Calls a function on another node.
+   * @param isOnly no other node can replace it
+   * @throws EncodingError for an argument without a JSON form
+   */
+  start(
+    target: FunctionEntry,
+    isOnly: boolean,
+    command: Command,
+    running: RunningCall,
+    outcome: RemoteOutcome,
+  ): void {
+    this.#send(new OutgoingCall(command, running, outcome, isOnly, this.#abandon), target)
   }
 
-  isPending(requestId: string): boolean {
-    return this.#pending.get(requestId) !== undefined
-  }
-
-  /** Partial results of a call; undefined: nobody here waits for them. */
-  receiverOf(requestId: string): PartialResultReceiver | undefined {
-    return this.#pending.get(requestId)?.reception
+  /** The call that waits for the answer with this id. */
+  pending(requestId: string): OutgoingCall | undefined {
+    return this.#pending.get(requestId)
   }
 
   /**
@@ -144,13 +138,11 @@ export class OutgoingCalls {
    * @param response undefined when it is invalid; @param hops the reports of the nodes on the way, a JSON list
    */
   answered(
-    requestId: string,
+    call: OutgoingCall,
     response: PendingAnswer | undefined,
     path: readonly string[],
     hops?: string,
   ): void {
-    const call = this.#pending.get(requestId)
-    if (call === undefined) return
     call.hopCount = path.length > 1 ? path.length - 1 : undefined
     if (call.span !== undefined) reportTo(call.span, response, path, hops)
     if (response === undefined) {
@@ -194,7 +186,7 @@ export class OutgoingCalls {
     if (!routes.isRoutingEnabled && !isLinked) {
       const error = 'fabric_routing_disabled'
       call.endSpan(error)
-      return call.resolve(errorValue({ error, command: call.command.fun }))
+      return call.outcome.resolve(errorValue({ error, command: call.command.fun }))
     }
     const plan =
       cluster === place.clusterId
@@ -337,16 +329,13 @@ export class OutgoingCalls {
 
   #register(call: OutgoingCall): void {
     call.deadline = this.#deadlines.add(call, call.running.deadlineMs + PENDING_SLACK_MS)
-    call.isPending = true
-    this.#pending.set(call.requestId, call)
+    call.pending = this.#pending.add(call.requestId, call)
     call.running.onAbort(call.onAbort)
   }
 
   /** False when it is not waiting for an answer. */
   #unregister(call: OutgoingCall): boolean {
-    if (!call.isPending) return false
-    call.isPending = false
-    this.#pending.delete(call.requestId)
+    if (!this.#pending.remove(call.pending)) return false
     this.#deadlines.remove(call.deadline as DeadlineHandle<OutgoingCall>)
     call.running.offAbort(call.onAbort)
     return true
@@ -356,8 +345,12 @@ export class OutgoingCalls {
     if (!this.#unregister(call)) return
     this.#reportOutcome(call, undefined)
     call.endSpan()
-    if (call.reception === undefined) call.resolve(value)
-    else call.reception.finished().then(() => call.resolve(value), call.reject)
+    if (call.reception === undefined) call.outcome.resolve(value)
+    else
+      call.reception.finished().then(
+        () => call.outcome.resolve(value),
+        (error: Error) => call.outcome.reject(error),
+      )
   }
 
   #fail(call: OutgoingCall, error: Error): void {
@@ -379,7 +372,7 @@ export class OutgoingCalls {
 
   #giveUp(call: OutgoingCall, error: Error): void {
     call.endSpan(error.message)
-    call.reject(error)
+    call.outcome.reject(error)
   }
 
   /** The node, or one on the way, answered with an error. Errors are values for the caller, unless the call can be sent once more. */
@@ -409,7 +402,7 @@ export class OutgoingCalls {
     this.#parts.routes.dial(call.target).then(
       (isConnected) => {
         if (isConnected) this.#sendOver(call, call.target)
-        else call.resolve(otherwise)
+        else call.outcome.resolve(otherwise)
       },
       (error: Error) => this.#giveUp(call, error),
     )
@@ -427,7 +420,7 @@ export class OutgoingCalls {
       this.#log.debug(
         `call ${call.command.fun} on ${call.target} ${why}; ${next ? `next ${next.node_id}` : 'no other node'}`,
       )
-    if (next === undefined) return call.resolve(value)
+    if (next === undefined) return call.outcome.resolve(value)
     this.#counts.calls_moved++
     this.#send(call, next)
   }
@@ -520,6 +513,7 @@ function forwardFailed({ cluster, command }: OutgoingCall, reason: string): RawJ
 
 /** Trace contexts of the calls that are traced. */
 function tracesOf(calls: readonly OutgoingCall[]): readonly BundledTrace[] {
+  if (calls.every(({ span }) => span === undefined)) return NO_TRACES
   return calls.flatMap(({ command: { fun }, span }, call) =>
     span === undefined
       ? NO_TRACES

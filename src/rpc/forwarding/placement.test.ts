@@ -54,7 +54,15 @@ function placements({ catalog, ...given }: Partial<Given>) {
     },
     absence: { similar: (_name, known) => known, whyAbsent: () => undefined, ...given },
   })
-  placed.connect({ caller: () => () => Promise.reject(new Error('nothing is called')) })
+  placed.connect({
+    functionAt: ({ cluster_id: clusterId, identity: { name, version } }) => ({
+      remote: true,
+      name,
+      versionText: version,
+      clusterId,
+      call: () => Promise.reject(new Error('nothing is called')),
+    }),
+  })
   return placed
 }
 

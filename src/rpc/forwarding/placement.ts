@@ -57,7 +57,7 @@ export interface FunctionRules {
 
 /** How functions on other nodes are called. */
 export interface RemoteCallers {
-  caller(target: FunctionEntry): RemoteFunction['call']
+  functionAt(target: FunctionEntry): RemoteFunction
   /** A function that no known node has, as hubs may find it; absent: there are none to ask. @param explain why it is not found here */
   beyond?(selector: Selector, explain: () => NotFoundExplanation): RemoteFunction | undefined
 }
@@ -117,15 +117,7 @@ export class Placements implements RemoteFunctions {
         ? { kind: 'none', explanation: this.#notFound(selector, caller) }
         : { kind: 'remote', fn: beyond }
     }
-    const { identity, cluster_id: clusterId } = entry
-    const fn: RemoteFunction = {
-      remote: true,
-      name: identity.name,
-      versionText: identity.version,
-      clusterId,
-      call: calls.caller(entry),
-    }
-    return { kind: 'remote', fn }
+    return { kind: 'remote', fn: calls.functionAt(entry) }
   }
 
   /** The best endpoint on another node, besides those tried; undefined when there is none. */

@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RecentIds } from './recent-ids.ts'
 
@@ -13,5 +14,20 @@ describe('recent ids', () => {
       expect(kept.length).toBeGreaterThanOrEqual(Math.min(n + 1, 5))
       expect(kept.at(-1)).toBe(n)
     }
+  })
+
+  it('knows exactly the ids that were added, however alike they are', () => {
+    const alike = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\uffff'), maxLength: 4 })
+    fc.assert(
+      fc.property(fc.array(alike, { maxLength: 60, size: 'max' }), (list) => {
+        const ids = new RecentIds(200)
+        const added = new Set()
+        for (const id of list) {
+          expect(ids.has(id)).toBe(added.has(id))
+          ids.add(id)
+          added.add(id)
+        }
+      }),
+    )
   })
 })

@@ -4,81 +4,64 @@
  * There are two generations of ids: when the younger one is full, the older one is dropped as a whole. A single set that removes its oldest id each
  * time would leave a row of holes at its beginning, and every search for the oldest would cross them.
  *
- * Nearly every id is new. So each set has a filter with one bit for each mark (a Bloom filter with one hash function), small enough for the
- * processor's cache. If the filter has not seen the mark, the set is not searched: each search costs several cache misses.
+ * The ULIDs that a node makes within a millisecond differ only in their last two characters. So an id is kept as a stem and a number for its ending,
+ * and successive ids with one stem need no search in a table and no copy of their text.
  */
 import { copiedText } from '../../base/index.ts'
 
+/** No id in use is longer; of a longer one, only the beginning is kept. */
+const ID_CHARACTERS_MAX = 1024
+const ENDING_CHARACTERS = 2
+
+/** The endings of the ids of one stem. */
+type Endings = number[]
+
 export class RecentIds {
   readonly #halfMax: number
-  readonly #markMask: number
-  #young: Generation
-  #old: Generation
+  #young = new Map<string, Endings>()
+  #old = new Map<string, Endings>()
+  #youngIds = 0
+  /** The stem of the last id, and what both generations have of it. */
+  #stem: string | undefined
+  #youngEndings: Endings | undefined
+  #oldEndings: Endings | undefined
 
   /** @param max ids kept at most; after that many have come, at least half of them are kept */
   constructor(max: number) {
     this.#halfMax = Math.ceil(max / 2)
-    const marks = 2 ** Math.ceil(Math.log2(Math.max(32, this.#halfMax * MARKS_PER_ID)))
-    this.#markMask = marks - 1
-    this.#young = new Generation(marks)
-    this.#old = new Generation(marks)
   }
 
-  has(given: string): boolean {
-    const id = given.length > ID_CHARACTERS_MAX ? given.slice(0, ID_CHARACTERS_MAX) : given
-    const mark = markOf(id) & this.#markMask
-    return this.#young.has(id, mark) || this.#old.has(id, mark)
+  has(id: string): boolean {
+    const ending = this.#find(id)
+    return (
+      this.#youngEndings?.includes(ending) === true || this.#oldEndings?.includes(ending) === true
+    )
   }
 
-  add(given: string): void {
-    const id = copiedText(given, ID_CHARACTERS_MAX)
-    this.#young.add(id, markOf(id) & this.#markMask)
-    if (this.#young.size < this.#halfMax) return
-    const dropped = this.#old
+  add(id: string): void {
+    const ending = this.#find(id)
+    if (this.#youngEndings === undefined) {
+      this.#youngEndings = [ending]
+      this.#young.set(this.#stem as string, this.#youngEndings)
+    } else this.#youngEndings.push(ending)
+    if (++this.#youngIds < this.#halfMax) return
     this.#old = this.#young
-    this.#young = dropped
-    dropped.clear()
-  }
-}
-
-class Generation {
-  #ids = new Set<string>()
-  readonly #marks: Uint32Array
-
-  constructor(marks: number) {
-    this.#marks = new Uint32Array(marks / 32)
+    this.#young = new Map()
+    this.#youngIds = 0
+    this.#stem = undefined
   }
 
-  get size(): number {
-    return this.#ids.size
+  /** Looks up the stem of an id, and returns the number of its ending. */
+  #find(id: string): number {
+    const length = Math.min(id.length, ID_CHARACTERS_MAX)
+    const stemLength = Math.max(0, length - ENDING_CHARACTERS)
+    if (this.#stem?.length !== stemLength || !id.startsWith(this.#stem)) {
+      this.#stem = copiedText(id, stemLength)
+      this.#youngEndings = this.#young.get(this.#stem)
+      this.#oldEndings = this.#old.get(this.#stem)
+    }
+    let ending = 0
+    for (let at = stemLength; at < length; at++) ending = ending * 0x1_0001 + id.charCodeAt(at) + 1
+    return ending
   }
-
-  has(id: string, mark: number): boolean {
-    return ((this.#marks[mark >>> 5] as number) & (1 << (mark & 31))) !== 0 && this.#ids.has(id)
-  }
-
-  add(id: string, mark: number): void {
-    this.#ids.add(id)
-    this.#marks[mark >>> 5] = (this.#marks[mark >>> 5] as number) | (1 << (mark & 31))
-  }
-
-  clear(): void {
-    this.#ids = new Set()
-    this.#marks.fill(0)
-  }
-}
-
-/** No id in use is longer; of a longer one, only the beginning is kept. */
-const ID_CHARACTERS_MAX = 1024
-/** With this many marks for each id, about one new id in sixteen shares the mark of another. */
-const MARKS_PER_ID = 16
-/** Ids differ at their ends: the last characters of a ULID and of a UUID are random. */
-const MARKED_CHARACTERS = 8
-
-/** FNV-1a over the end of the id. */
-function markOf(id: string): number {
-  let hash = 0x811c9dc5
-  for (let i = Math.max(0, id.length - MARKED_CHARACTERS); i < id.length; i++)
-    hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)
-  return (hash ^ (hash >>> 15)) >>> 0
 }

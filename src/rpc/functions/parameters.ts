@@ -259,7 +259,7 @@ function opened(value: unknown): unknown {
   return value instanceof RawJson ? parseJson(value.text) : value
 }
 
-function hasNoKeys(object: Readonly<Record<string, unknown>>): boolean {
+export function hasNoKeys(object: Readonly<Record<string, unknown>>): boolean {
   for (const _ in object) return false
   return true
 }

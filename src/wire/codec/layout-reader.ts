@@ -26,6 +26,14 @@ export class LayoutReader {
     return true
   }
 
+  /** As {@link passes}, and faster for a long text. @param pattern sticky */
+  matches(pattern: RegExp): boolean {
+    pattern.lastIndex = this.at
+    if (!pattern.test(this.source)) return false
+    this.at = pattern.lastIndex
+    return true
+  }
+
   pass(expected: string): void {
     if (!this.passes(expected)) this.fail()
   }

@@ -153,7 +153,17 @@ function readBundledRequest(reader: LayoutReader): BundledRequest {
   reader.pass(',"deadline_ms":')
   const deadline_ms = reader.wholeOrNull() ?? 0
   reader.pass('}')
-  return { ...asked, deadline_ms }
+  const { args, command, function_id, kwargs, request_id, resources, version_constraint } = asked
+  return {
+    request_id,
+    command,
+    args,
+    kwargs,
+    resources,
+    function_id,
+    version_constraint,
+    deadline_ms,
+  }
 }
 
 function readBundledResponse(reader: LayoutReader): BundledResponse {

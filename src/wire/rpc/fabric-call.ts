@@ -97,6 +97,12 @@ export type Asked = Pick<
 /** The members of an answer that are the same alone and in a bundle. */
 export type Answered = Pick<FabricRpcResponse, 'request_id' | 'success' | 'result' | 'error'>
 
+/** How most requests continue after their arguments. */
+const POSITIONAL_ONLY =
+  /,"kwargs":\{\},"resources":\[\],"function_id":null,"version_constraint":null/y
+const NO_KWARGS = new RawJson('{}')
+const NO_RESOURCES: readonly string[] = Object.freeze([])
+
 /** Reads from the id on; its opening quote was passed. */
 export function readAsked(reader: LayoutReader): Asked {
   const request_id = reader.text()
@@ -104,6 +110,17 @@ export function readAsked(reader: LayoutReader): Asked {
   const command = reader.text()
   reader.pass(',"args":')
   const args = reader.value('[')
+  if (reader.matches(POSITIONAL_ONLY)) {
+    return {
+      request_id,
+      command,
+      args,
+      kwargs: NO_KWARGS,
+      resources: NO_RESOURCES,
+      function_id: null,
+      version_constraint: null,
+    }
+  }
   reader.pass(',"kwargs":')
   const kwargs = reader.value('{')
   reader.pass(',"resources":')
@@ -121,9 +138,9 @@ export function readAnswered(reader: LayoutReader): Answered {
   const success = reader.passes(',"success":true,"result":')
   if (!success) reader.pass(',"success":false,"result":')
   const result = reader.value()
+  if (reader.passes(',"error":null')) return { request_id, success, result, error: null }
   reader.pass(',"error":')
-  const error = reader.value()
-  return { request_id, success, result, error: error.text === 'null' ? null : error }
+  return { request_id, success, result, error: reader.value() }
 }
 
 /** The members {@link readAsked} reads, without their braces. */

@@ -1,7 +1,7 @@
 /** Calls between nodes. */
 import { carriedElements, carriedMembers } from '../codec/carried-text.ts'
 import * as t from '../codec/fields.ts'
-import { isLossy, type RawJson } from '../codec/json.ts'
+import { isLossy, mayBeLossy, type RawJson } from '../codec/json.ts'
 import { payloadCodec } from '../codec/payload-codec.ts'
 import type { Command } from './rpc.ts'
 
@@ -69,11 +69,11 @@ export function commandOf(request: FabricRpcRequest): Command {
 
 function elementsOf({ text }: RawJson): readonly unknown[] {
   const values = JSON.parse(text) as unknown[]
-  return isLossy(text) ? carriedElements(values, text, 0) : values
+  return mayBeLossy(values) && isLossy(text) ? carriedElements(values, text, 0) : values
 }
 
 function membersOf({ text }: RawJson): Readonly<Record<string, unknown>> {
   if (text === '{}') return {}
   const values = JSON.parse(text) as Record<string, unknown>
-  return isLossy(text) ? carriedMembers(values, text, 0) : values
+  return mayBeLossy(values) && isLossy(text) ? carriedMembers(values, text, 0) : values
 }

@@ -13,11 +13,13 @@ import {
   JSON_DEPTH_MAX,
   mayBeLossy,
   memberStarts,
+  quoted,
   scanArray,
 } from '../codec/json.ts'
 import { CorrelationId, FreeObject, frameSchema, Maybe, Name } from '../codec/schema.ts'
 import type { RpcErrorObject } from '../errors.ts'
 import { traceContextOf } from '../trace-context.ts'
+import { CALL_LABEL, scanPlainCall } from './plain-call.ts'
 
 /** One step of a request's dependency graph, all defaults filled in. */
 export interface Command {
@@ -117,6 +119,37 @@ export function decodeRpcRequest(parsed: unknown, text: string): RpcRequest {
   }
 }
 
+/** As {@link decodeRpcRequest} for the frame of a plain call; undefined for any other text. */
+export function scanRpcRequest(text: string): RpcRequest | undefined {
+  const call = scanPlainCall(text)
+  if (call === undefined) return undefined
+  return bareRequest(call.u, {
+    name: CALL_LABEL,
+    fun: call.fun,
+    args: call.args,
+    kwargs: {},
+    locs: [],
+    function_id: null,
+    version_constraint: null,
+    target_cluster: null,
+    routing_topic: null,
+  })
+}
+
+/** A request that asks for the result of one command, and nothing else. */
+export function bareRequest(u: string, cmd: Command): RpcRequest {
+  return {
+    u,
+    cmds: [cmd],
+    return_intermediate_results: false,
+    intermediate_result_callback_topic: null,
+    include_execution_summary: false,
+    debug_mode: false,
+    raise_remote_failures: false,
+    trace: undefined,
+  }
+}
+
 /** Levels around an argument: frame, commands, command and its arguments. */
 const ARGUMENT_LEVEL = 4
 
@@ -170,7 +203,7 @@ export interface ExecutionSummary {
 
 /** Response to a request whose last level holds this one command. */
 export function encodeSingleResult(u: string, name: string, resultText: string): string {
-  return `{"r":{${encodeJson(name)}:${resultText}},"error":null,"u":${encodeJson(u)}${NO_EXTRAS}`
+  return `{"r":{${quoted(name)}:${resultText}},"error":null,"u":${quoted(u)}${NO_EXTRAS}`
 }
 
 /** Response with the results of the last level, and the further parts that the request asked for. */
