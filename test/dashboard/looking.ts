@@ -12,13 +12,13 @@ export interface Looking {
   readonly window: Window
   /** Of 300 nodes, for tests that change nothing in it. */
   readonly large: ModelServer
-  /** Lives as long as the test. */
+  /** For one test. */
   model(options: ServerOptions, change?: (model: ModelServer) => void): Promise<ModelServer>
 }
 
 /** Call it in `describe`. What it returns is there once the tests run. */
 export function looking(): Looking {
-  const open: (() => Promise<void>)[] = []
+  const models = new Set<ModelServer>()
   let browser: Browser
   let folder: string
   let large: ModelServer
@@ -31,13 +31,16 @@ export function looking(): Looking {
     window = await openWindow(browser)
   })
   afterEach(async () => {
-    // Before its node is gone.
-    if (open.length > 0) await window.page.goto('about:blank')
-    for (const close of open.splice(0)) await close()
+    // The model in the window stays until another page replaces it: a blank page between costs half as much as that one.
+    for (const model of models) {
+      if (window.page.url().startsWith(model.url)) continue
+      models.delete(model)
+      await model.stop()
+    }
   })
   afterAll(async () => {
     await browser?.close()
-    await large?.stop()
+    for (const model of [large, ...models]) await model?.stop()
   })
   return {
     get browser() {
@@ -52,7 +55,7 @@ export function looking(): Looking {
     async model(options, change) {
       const model = await startModel(folder, options)
       change?.(model)
-      open.push(model.stop)
+      models.add(model)
       return model
     },
   }

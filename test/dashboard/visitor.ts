@@ -78,8 +78,8 @@ export async function openWindow(browser: Browser): Promise<Window> {
       // Away from what the last test pointed at.
       await page.mouse.move(0, 0)
       await page.setViewportSize({ ...SCREEN, width })
-      await page.goto('about:blank')
-      complaints.length = 0
+      // The page before may complain until it is replaced.
+      page.once('framenavigated', () => complaints.splice(0))
       await page.goto(model.url + address)
       await page.locator('h1').waitFor()
       return page
