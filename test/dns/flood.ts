@@ -31,7 +31,9 @@ const BATCH = 100
 
 /** @param packets unreadable datagrams. @param messages of 64 KB, each over a connection of its own */
 export async function flooded(packets: number, messages: number): Promise<Flooded> {
-  const gateway = fork(fileURLToPath(new URL('./flooded-gateway.ts', import.meta.url)))
+  const gateway = fork(fileURLToPath(new URL('./flooded-gateway.ts', import.meta.url)), {
+    execArgv: [],
+  })
   try {
     const [{ monitoringUrl }] = (await once(gateway, 'message')) as [Report]
     const report = async (): Promise<Report> => {

@@ -1,12 +1,11 @@
 /** Throws the fuzzer's frames at a live node over one protocol while a neighbour keeps calling, and reports what happened. */
 
 import { connect as connectTcp, type Socket } from 'node:net'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { WebSocket } from 'ws'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { createNode, type Node, type NodeSnapshot } from '../../src/node/index.ts'
 import { type Connection, createSocketNetwork } from '../../src/transport/index.ts'
+import { reachableBytes } from '../support/reachable-bytes.ts'
 import { createFuzzer, FUZZ_MESSAGE_BYTES_MAX } from './fuzzer.ts'
 
 export interface FuzzReport {
@@ -74,11 +73,11 @@ export async function fuzz(
       refusedBefore = refused
       attacker = await attack(url)
     }
-    if (heapAfterWarmUp === 0 && sent >= frames / 4) heapAfterWarmUp = heapUsed()
+    if (heapAfterWarmUp === 0 && sent >= frames / 4) heapAfterWarmUp = reachableBytes()
   }
   attacker.close()
   const neighbourCounts = await neighbour.stop()
-  const heapGrowthBytes = heapUsed() - heapAfterWarmUp
+  const heapGrowthBytes = reachableBytes() - heapAfterWarmUp
   const snapshot = node.snapshot()
   await node.stop()
   return {
@@ -200,11 +199,4 @@ function createProbes() {
         else waiting = resolve
       }),
   }
-}
-
-function heapUsed(): number {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
-  collect()
-  return process.memoryUsage().heapUsed
 }

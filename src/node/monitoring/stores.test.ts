@@ -1,6 +1,5 @@
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
+import { reachableBytes } from '../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../base/index.ts'
 import { resolveSettings } from '../../settings/index.ts'
 import type { RpcRequest } from '../../wire/index.ts'
@@ -173,9 +172,3 @@ describe('what telemetry remembers', () => {
     expect(env.pendingTimers).toBe(0)
   })
 })
-
-function reachableBytes(): number {
-  setFlagsFromString('--expose-gc')
-  ;(runInNewContext('gc') as () => void)()
-  return process.memoryUsage().heapUsed
-}

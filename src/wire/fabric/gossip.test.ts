@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
+import { reachableBytes } from '../../../test/support/reachable-bytes.ts'
 import { decodeGossip, encodeGossip, GOSSIP_TYPES, gossipDigestText } from './gossip.ts'
 
 const NOW = 1_790_000_000.25
@@ -21,12 +20,6 @@ function messageOf(payload: unknown) {
 }
 
 const head = { message_id: 'm', sender_id: 'ws://a:1' }
-
-function reachableBytes(): number {
-  setFlagsFromString('--expose-gc')
-  ;(runInNewContext('gc') as () => void)()
-  return process.memoryUsage().heapUsed
-}
 
 describe('what is kept of a message', () => {
   it('does not keep its frame: a catalog holds entries for as long as their nodes live', () => {
