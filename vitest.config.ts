@@ -18,7 +18,7 @@ const alone = [
   'interop/fuzz',
   'monitor/moved-numbers',
   'node/{growth,process-probe}',
-  'operator/**',
+  'operator/faults',
   'storage/full-disk-journal',
 ].map(testFiles)
 

@@ -1,22 +1,13 @@
 /**
- * Resolves the imports of a worker before Vitest does, in single runs. Its hook costs time for what only the watch mode needs: it reports each import
- * to the main process, and gives each test file a new URL, which the compile cache does not know.
+ * Resolves the imports of a worker before Vitest does, in single runs: the hook that was registered last runs first. Vitest's hook reports each
+ * import to its main process, which only the watch mode needs.
  */
 import { registerHooks } from 'node:module'
 import { resolve } from './load-sources.mjs'
 
-const TEST_FILE = /^(file:.*\.test\.ts)%3Fvitest=\d+$/
+/** Vitest gives test files, and this one, a new URL at each import. The compile cache would not know them, and this file would run again. */
+const RENAMED = /^(file:.*(?:\.test\.ts|\/before-vitest-hooks\.mjs))%3Fvitest=\d+$/
 
-// Vitest runs this file again for each test file. The hook that was registered last runs first.
-const isRegistered = Symbol.for('mpreg.before-vitest-hooks')
-if (!(isRegistered in globalThis)) {
-  globalThis[isRegistered] = true
-  registerHooks({
-    resolve(specifier, context, next) {
-      const [, url] = TEST_FILE.exec(specifier) ?? []
-      return url === undefined
-        ? resolve(specifier, context, next)
-        : { url, format: 'module-typescript', shortCircuit: true }
-    },
-  })
-}
+registerHooks({
+  resolve: (specifier, context, next) => resolve(specifier.replace(RENAMED, '$1'), context, next),
+})

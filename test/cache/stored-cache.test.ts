@@ -24,6 +24,7 @@ async function restart(): Promise<NonNullable<Node['cache']>> {
     port: 0,
     monitoringEnabled: false,
     enableDefaultCache: true,
+    cacheCapacityMb: 8,
     logLevel: 'CRITICAL',
     persistenceConfig,
   })

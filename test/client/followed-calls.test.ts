@@ -35,6 +35,7 @@ beforeAll(async () => {
     monitoringPort: 0,
     enableDefaultQueue: true,
     enableDefaultCache: true,
+    cacheCapacityMb: 8,
   })
   far.register('rows', async function* (count: number) {
     for (let no = 0; no < count; no++) yield { no }

@@ -172,7 +172,7 @@ describe('the nodes of a test fabric', () => {
       const fabric = await createTestFabric({ nodes: 1, seed: 1, settings })
       const sockets = await createSocketFabric({
         nodes: 1,
-        settings: (index) => ({ name: `n${index}`, enableDefaultCache: true }),
+        settings: (index) => ({ name: `n${index}`, enableDefaultCache: true, cacheCapacityMb: 8 }),
       })
       fabric.node(0).queues.create('mails')
       await sockets.node(0).cache.invalidate('tag=a')

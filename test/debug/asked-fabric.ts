@@ -31,6 +31,7 @@ export async function createAskedFabric(): Promise<AskedFabric> {
           mgmtEnabled: true,
           enableDefaultQueue: true,
           enableDefaultCache: true,
+          cacheCapacityMb: 8,
           enableProposals: true,
           discoveryResolverMode: true,
           discoverySummaryExportEnabled: true,

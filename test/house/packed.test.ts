@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -135,6 +135,9 @@ describe('the packed package', () => {
   })
 
   it('is not needed by programs in the checkout: they import the sources', async () => {
+    // The same sources, in the place where the compile cache knows them.
+    rmSync(path.join(project.checkout, 'src'), { recursive: true })
+    symlinkSync(path.join(root, 'src'), path.join(project.checkout, 'src'), 'junction')
     writeFileSync(path.join(project.checkout, 'program.ts'), program)
     expect((await run(process.execPath, ['program.ts'], { cwd: project.checkout })).stdout).toBe(
       '42 function\n',

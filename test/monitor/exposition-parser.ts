@@ -30,6 +30,7 @@ export function parseExposition(text: string, format: 'prometheus' | 'openmetric
   if (!text.endsWith('\n')) throw new Error('the last line has no end')
   const lines = text.slice(0, -1).split('\n')
   if (format === 'openmetrics' && lines.pop() !== '# EOF') throw new Error('no # EOF at the end')
+  const names = new Set<string>()
   const seen = new Set<string>()
   const suffixes: Readonly<Record<string, readonly string[]>> = {
     counter: [format === 'openmetrics' ? '_total' : ''],
@@ -42,8 +43,8 @@ export function parseExposition(text: string, format: 'prometheus' | 'openmetric
     if (comment !== null) {
       const [, kind, name = '', rest = ''] = comment
       if (kind === 'HELP') {
-        if (families.some((family) => family.name === name))
-          throw new Error(`a second family ${name}`)
+        if (names.has(name)) throw new Error(`a second family ${name}`)
+        names.add(name)
         families.push({
           name,
           type: '',

@@ -15,6 +15,14 @@ export type Questions = Readonly<Record<string, readonly string[]>>
 /** Answers that are not numbers to look at: pictures of the process, the contract, and the index, whose only numbers are elsewhere too. */
 const NOT_ASKED = new Set(['/debug/profile', '/debug/heap', '/openapi.json'])
 
+interface Endpoint {
+  readonly method: string
+  readonly path: string
+}
+
+/** The paths of a node do not change while it runs. */
+const endpointsOf = new WeakMap<MonitoredNode, readonly Endpoint[]>()
+
 /**
  * @param questions a path's own paths with query, for those that can not be asked as they are
  * @param paths asks these only; default: all
@@ -25,12 +33,10 @@ export async function numbersOf(
   questions: Questions,
   paths?: ReadonlySet<string>,
 ): Promise<Numbers> {
-  const { body: index } = await node.json('/endpoints')
+  const endpoints = endpointsOf.get(node) ?? (await node.json('/endpoints')).body.endpoints
+  endpointsOf.set(node, endpoints)
   const numbers = new Map<string, number[]>()
-  for (const { method, path } of index.endpoints as {
-    readonly method: string
-    readonly path: string
-  }[]) {
+  for (const { method, path } of endpoints as readonly Endpoint[]) {
     if (method !== 'GET' || NOT_ASKED.has(path) || paths?.has(path) === false) continue
     // An explanation is always about something.
     const standard = path.startsWith('/explain/') ? `${path}?name=nobody` : path
@@ -76,9 +82,9 @@ function walk(value: unknown, path: string, found: (name: string, value: number)
     for (const element of value) walk(element, `${path}[]`, found)
     return
   }
+  const isKeyedByData = KEYED_BY_DATA.some((pattern) => pattern.test(path))
   for (const [key, member] of Object.entries(value)) {
-    const step =
-      KEYED_BY_DATA.some((pattern) => pattern.test(path)) || !/^[a-z]\w*$/i.test(key) ? '*' : key
+    const step = isKeyedByData || !/^[a-z]\w*$/i.test(key) ? '*' : key
     walk(member, path === '' ? step : `${path}.${step}`, found)
   }
 }

@@ -35,6 +35,7 @@ async function start(name: Place, settings: SettingsInput): Promise<void> {
     ...secretOfNodes,
     enableDefaultQueue: true,
     enableDefaultCache: true,
+    cacheCapacityMb: 8,
     gossipInterval: 0.3,
     monitoringEnabled: false,
     logLevel: 'CRITICAL',

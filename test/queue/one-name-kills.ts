@@ -306,7 +306,10 @@ export async function killNodesOfQueues(
   { fabrics = 1, killsMax = KILLS_MAX, onRound = () => {} }: KillsOptions = {},
 ): Promise<KillsVerdict> {
   const directory = mkdtempSync(join(tmpdir(), 'mpreg-names-'))
-  const program = await bundle(PROCESS_NODE, join(directory, 'code'))
+  // `npm test` has joined the sources already, for all processes that tests start.
+  const program = process.env.SOURCES_BUNDLE
+    ? PROCESS_NODE
+    : await bundle(PROCESS_NODE, join(directory, 'code'))
   // Nodes that start again read their compiled code.
   process.env.NODE_COMPILE_CACHE ??= join(directory, 'compiled')
   const verdict: KillsVerdict = {

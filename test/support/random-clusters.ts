@@ -29,9 +29,9 @@ export function randomClusters(count: number, chords: number, seed: string) {
 /** Clusters reached from one, as the links are. */
 function reachable(from: string, links: ReadonlySet<string>): Set<string> {
   const found = new Set([from])
+  const ends = Array.from(links, (link) => link.split(' '))
   for (const at of found) {
-    for (const link of links) {
-      const [a = '', b = ''] = link.split(' ')
+    for (const [a = '', b = ''] of ends) {
       if (a === at) found.add(b)
       else if (b === at) found.add(a)
     }

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { anyCharacter } from '../../../test/support/any-character.ts'
 import { asWord, commandsIn, isInQuotes, typedAt } from './line.ts'
 
 const texts = (line: string) =>
@@ -28,7 +29,7 @@ describe('a line of the console', () => {
 
   it('has any name as one word', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), (name) => {
+      fc.property(fc.string({ unit: anyCharacter }), (name) => {
         expect(texts(`show ${asWord(name)} | count`)).toEqual([[['show', name], ['count']]])
       }),
     )
