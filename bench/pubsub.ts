@@ -7,8 +7,10 @@ import { PAYLOAD } from './payload.ts'
 import { startRecordingProxy } from './recording-proxy.ts'
 import { Report } from './report.ts'
 import { type Role, startRole } from './role.ts'
+import type { FabricNodeInput, FabricNodes } from './roles/fabric-node.ts'
 import type { NodeServer } from './roles/node-server.ts'
 import type { SubscribersInput } from './roles/node-subscribers.ts'
+import type { WindowInput } from './roles/node-window.ts'
 import type { RawServerInput, RawWsServer } from './roles/raw-ws-server.ts'
 import type { RawSubscribersInput } from './roles/raw-ws-subscribers.ts'
 
@@ -25,6 +27,7 @@ export async function benchPubsub(options: BenchOptions): Promise<void> {
   await besideRaw(report, ws, options)
   await besideNats(report, ws, options)
   await server.stop()
+  await overALink(report, options)
   report.print()
 }
 
@@ -75,6 +78,30 @@ async function besideNats(report: Report, ws: string, options: BenchOptions): Pr
     report.pair(`${name}_vs_nats`, 'deliveries/s', names, outcome, '>= 1.5')
   }
   await broker.stop()
+}
+
+/** One subscriber at a neighbour of the publisher's node, beside one at a node without neighbours. */
+async function overALink(report: Report, options: BenchOptions): Promise<void> {
+  const name = 'link_vs_local'
+  if (!name.includes(options.only ?? '')) return
+  const nodes: Role<FabricNodes>[] = []
+  async function startNode(peers: readonly string[]): Promise<string> {
+    const input: FabricNodeInput = { gossipInterval: 1, peers, functions: [] }
+    const node = await startRole<FabricNodes>(role('fabric-node'), input)
+    nodes.push(node)
+    return node.ask('url', undefined)
+  }
+  function startClients(url: string, subscriberUrl: string): Promise<Role<FanOutOperations>> {
+    const input: WindowInput = { url, subscriberUrl, payload: PAYLOAD, subscribers: 1 }
+    return startRole(role('node-window'), input)
+  }
+  const near = await startNode([])
+  const far = await startNode([near])
+  const alone = await startNode([])
+  const local = await startClients(alone, alone)
+  const outcome = await compare(await startClients(near, far), local, UNDELIVERED, options)
+  report.pair(name, 'deliveries/s', ['link', 'local'], outcome, '')
+  await Promise.all(nodes.map((node) => node.stop()))
 }
 
 /** Warms up, measures and stops the clients of both sides. */

@@ -109,6 +109,7 @@ export {
   type LinkView,
   type MeshLinks,
   PEER_EXTENSIONS,
+  type PeerExtension,
   type PeerLink,
   type PeerSender,
 } from './peers/links.ts'

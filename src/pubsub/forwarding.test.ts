@@ -166,6 +166,7 @@ function fabric(seed = 1) {
         isConnected: (peer) => links.has(peer),
         send,
         has: (peer) => nodes.get(peer)?.isReference === false,
+        frameBytesMax: () => Number.POSITIVE_INFINITY,
       },
       deliver: (message) => exchange.publish(message),
       routes: {

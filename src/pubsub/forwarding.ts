@@ -19,20 +19,22 @@ import {
 } from '../base/index.ts'
 import { logOncePer } from '../telemetry/index.ts'
 import {
+  decodePublishBatch,
   errorLine,
   type FabricHeaders,
   type FabricMessage,
   FrameError,
-  fabricFrame,
   type Message,
   messageObject,
-  type OutboundFrame,
-  RawJson,
+  NO_HEADERS_TEXT,
+  parseFrame,
+  type RawJson,
   renderMessage,
   traceContextIn,
   withTraceContext,
 } from '../wire/index.ts'
 import { Copies } from './copies.ts'
+import { Copy, CopyBatches, type ForwardingLinks } from './copy-batches.ts'
 import { topicProblem } from './exchange.ts'
 import { nodeToken, TOKEN_LENGTH } from './node-token.ts'
 import { type ReplyRoute, ReplyRoutes } from './reply-routes.ts'
@@ -55,15 +57,6 @@ import {
   type TopicTarget,
 } from './topic-plan.ts'
 import { WaitingCopies } from './waiting-copies.ts'
-
-/** The links to other nodes, as messages use them. */
-export interface ForwardingLinks {
-  isConnected(nodeId: string): boolean
-  /** False when the frame was not sent; never throws. */
-  send(nodeId: string, frame: OutboundFrame): boolean
-  /** Whether the node announced an extension of this implementation. */
-  has(nodeId: string, extension: 'sync/1'): boolean
-}
 
 /** The ways to nodes without a link. */
 export interface ForwardingRoutes {
@@ -164,6 +157,7 @@ export class PubsubForwarding {
   readonly #ownToken: string
   readonly #catalog: TopicCatalog
   readonly #links: ForwardingLinks
+  readonly #batches: CopyBatches
   readonly #routes: ForwardingRoutes
   readonly #hubs: PubsubForwardingDeps['hubs']
   readonly #deliver: (message: Message) => number
@@ -192,8 +186,6 @@ export class PubsubForwarding {
     deliveries: 0,
     relayed: 0,
     transits: 0,
-    copies_sent: 0,
-    copies_failed: 0,
     copies_delayed: 0,
     copies_spared: 0,
     hop_budget_exhausted: 0,
@@ -208,6 +200,7 @@ export class PubsubForwarding {
     this.#ownToken = nodeToken(nodeId)
     this.#catalog = catalog
     this.#links = deps.links
+    this.#batches = new CopyBatches(deps.links)
     this.#routes = routes
     this.#hubs = deps.hubs
     this.#deliver = deps.deliver
@@ -235,11 +228,23 @@ export class PubsubForwarding {
     return plan.reason
   }
 
+  /** The messages of one batch that `run` publishes reach each other node together. */
+  together(run: () => void): void {
+    this.#batches.together(run)
+  }
+
   /** Receives a `pubsub` message from a link, delivers it and passes it on. */
   receive(from: string, { headers, payload }: FabricMessage): Reception {
-    const reception = this.#deliverAndPassOn(from, headers, payload)
-    this.#received[reception]++
-    return reception
+    return this.#receive(from, headers, this.#read(from, payload, readMessage))
+  }
+
+  /** The same for each message of a batch (copy-batches.ts). */
+  receiveBatch(from: string, { headers, payload }: FabricMessage): void {
+    const batch = this.#read(from, payload, readBatch) ?? [undefined]
+    this.together(() => {
+      for (const read of batch)
+        this.#receive(from, { ...headers, correlation_id: read?.message.messageId ?? '' }, read)
+    })
   }
 
   /** Who would get a message published here on this topic now, and why others would not. */
@@ -260,6 +265,7 @@ export class PubsubForwarding {
       published: { ...this.#published },
       received: { ...this.#received },
       ...this.#counts,
+      ...this.#batches.counts,
       copies_waiting: this.#waiting?.size ?? 0,
       messages_remembered: this.#seen.size,
       reply_routes: this.#replies.size,
@@ -267,9 +273,19 @@ export class PubsubForwarding {
     }
   }
 
-  #deliverAndPassOn(from: string, headers: FabricHeaders, payload: RawJson): Reception {
+  /** @param read undefined: the message is malformed */
+  #receive(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
+    const reception = this.#deliverAndPassOn(from, headers, read)
+    this.#received[reception]++
+    return reception
+  }
+
+  #deliverAndPassOn(
+    from: string,
+    headers: FabricHeaders,
+    read: ReadMessage | undefined,
+  ): Reception {
     if (headers.routing_path.includes(this.#nodeId)) return 'loop'
-    const read = this.#read(from, payload)
     if (read === undefined) return 'malformed'
     const { message, replyTo } = read
     const isNew = this.#seen.add(messageKey(message))
@@ -286,9 +302,9 @@ export class PubsubForwarding {
     return isNew ? 'delivered' : 'duplicate'
   }
 
-  #read(from: string, payload: RawJson): ReturnType<typeof readMessage> | undefined {
+  #read<T>(from: string, payload: RawJson, read: (payload: RawJson) => T): T | undefined {
     try {
-      return readMessage(payload)
+      return read(payload)
     } catch (error) {
       this.#oncePerPeer.log(from, (more) =>
         this.#log.warn(`message skipped from=${from} reason=${errorLine(error)}${more}`),
@@ -403,38 +419,31 @@ export class PubsubForwarding {
   #send(copies: Copies): number {
     const { direct, headers, hops, message, unlinked } = copies
     if (copies.count === 0) return 0
-    const plain = frameOf(message, headers)
+    const plain = new Copy(message, headers)
     const { hasOneReceiver } = copies
-    let withServedNodes: OutboundFrame | undefined
+    let withServedNodes: Copy | undefined
     let sent = 0
     for (const peer of direct) {
       if (hops.has(peer)) continue
-      let frame = plain
+      let copy = plain
       if (!hasOneReceiver && this.#links.has(peer, 'sync/1')) {
-        withServedNodes ??= frameOf(message, {
+        withServedNodes ??= new Copy(message, {
           ...headers,
           metadata: withServed(headers.metadata, copies.served()),
         })
-        frame = withServedNodes
+        copy = withServedNodes
       }
-      if (this.#sendCopy(peer, frame)) sent++
+      if (this.#batches.send(peer, copy)) sent++
     }
     for (const [peer, left] of hops) {
       const ofHop = this.#headersForHop(peer, headers, copies.served(), left)
-      if (this.#sendCopy(peer, frameOf(message, ofHop))) sent++
+      if (this.#batches.send(peer, new Copy(message, ofHop))) sent++
     }
     for (const target of unlinked)
       this.#waiting?.add(target.nodeId, { message, headers, target, served: copies.served() })
     this.#counts.copies_delayed += unlinked.length
     if (this.#log.debugOn) this.#logCopies(copies, sent)
     return sent + unlinked.length
-  }
-
-  #sendCopy(peer: string, frame: OutboundFrame): boolean {
-    const isSent = this.#links.send(peer, frame)
-    if (isSent) this.#counts.copies_sent++
-    else this.#counts.copies_failed++
-    return isSent
   }
 
   #logCopies({ direct, headers, hops, message, unlinked }: Copies, sent: number): void {
@@ -473,7 +482,7 @@ export class PubsubForwarding {
       if (!isLinked) copy = this.#headersForHop(peer, headers, served, [target.token])
       else if (this.#links.has(peer, 'sync/1'))
         copy = { ...headers, metadata: withServed(headers.metadata, served) }
-      this.#sendCopy(peer, frameOf(message, copy))
+      this.#batches.send(peer, new Copy(message, copy))
     }
   }
 
@@ -533,24 +542,31 @@ function tokensOf(served: string | undefined): ReadonlySet<string> | undefined {
   return served === undefined ? undefined : tokensIn(served)
 }
 
-function frameOf(message: Message, headers: FabricHeaders): OutboundFrame {
-  const payload: FabricMessage = {
-    message_id: message.messageId,
-    topic: message.topic,
-    message_type: 'pubsub',
-    delivery: 'broadcast',
-    payload: new RawJson(message.text),
-    headers,
-    timestamp: message.timestamp,
-  }
-  return fabricFrame(payload)
+interface ReadMessage {
+  readonly message: Message
+  readonly replyTo: unknown
+}
+
+/** Its sender has checked each message, so one that is unfit makes the whole batch malformed. @throws FrameError */
+function readBatch({ text }: RawJson): ReadMessage[] {
+  return decodePublishBatch(parseFrame(text), text).messages.map((message) => {
+    if (message instanceof FrameError) throw message
+    demandTopic(message.topic)
+    const { headersText } = message
+    const replyTo = headersText === NO_HEADERS_TEXT ? undefined : JSON.parse(headersText).reply_to
+    return { message, replyTo: replyTo ?? undefined }
+  })
+}
+
+function demandTopic(topic: string): void {
+  const problem = topicProblem(topic)
+  if (problem !== undefined) throw new FrameError('', problem)
 }
 
 /** The message in a payload, complete with all eight fields. @throws FrameError, SyntaxError */
-export function readMessage({ text }: RawJson): { message: Message; replyTo: unknown } {
+export function readMessage({ text }: RawJson): ReadMessage {
   const fields = messageObject.parse(JSON.parse(text))
-  const problem = topicProblem(fields.topic)
-  if (problem !== undefined) throw new FrameError('', problem)
+  demandTopic(fields.topic)
   const { reply_to: replyTo } = (fields.headers ?? {}) as { reply_to?: unknown }
   return { message: renderMessage(fields, copiedText(text), 0), replyTo: replyTo ?? undefined }
 }

@@ -32,9 +32,10 @@ export type PeerExtension =
   | 'backlog/1'
   | 'tokens/1'
   | 'silences/1'
+  | 'batches/1'
   | 'hub/1'
   | 'leaf/1'
-/** Of every node; what a node is towards hubs (`hub/1`, `leaf/1`) comes with its settings. */
+/** Of every node; `batches/1`, and what a node is towards hubs (`hub/1`, `leaf/1`), come with its settings. */
 export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'sync/1',
   'swim/1',

@@ -6,6 +6,7 @@ import {
   type FabricMessage,
   type FabricScan,
   type Frame,
+  isPublishBatch,
   scanBundle,
   scanCall,
   scanFabricFrame,
@@ -74,7 +75,8 @@ export class FabricMessages {
   #deliver(from: string, message: FabricMessage, scan: FabricScan | undefined): void {
     const { pubsub, router } = this.#remote
     if (message.message_type === 'pubsub') {
-      pubsub.receive(from, message)
+      if (isPublishBatch(message.payload.text)) pubsub.receiveBatch(from, message)
+      else pubsub.receive(from, message)
       return
     }
     if (!router.receive(from, message, scan)) return

@@ -14,8 +14,10 @@ import type { TokenRights } from '../../visibility/index.ts'
 import {
   encodeMessage,
   errorLine,
+  FrameError,
   type Message,
   MpregError,
+  type PublishBatch,
   RawJson,
   tracedMessage,
 } from '../../wire/index.ts'
@@ -44,14 +46,14 @@ class TopicRefusedError extends MpregError {
 export class Publications {
   readonly #deps: PublicationsDeps
   /** Undefined before the node has joined the fabric. */
-  #forwarding: Pick<PubsubForwarding, 'published'> | undefined
+  #forwarding: Pick<PubsubForwarding, 'published' | 'together'> | undefined
 
   constructor(deps: PublicationsDeps) {
     this.#deps = deps
   }
 
   /** From now on messages go to subscribers of other nodes, too. */
-  join(forwarding: Pick<PubsubForwarding, 'published'>): void {
+  join(forwarding: Pick<PubsubForwarding, 'published' | 'together'>): void {
     this.#forwarding = forwarding
   }
 
@@ -66,6 +68,28 @@ export class Publications {
     const deliveries = this.#deliver(message)
     accepted?.(deliveries)
     runAfter(middleware, message, { caller, deliveries })
+  }
+
+  /**
+   * Publishes the messages of a batch, each by the rules of {@link publish}.
+   * @param refused called for each one that is not published
+   */
+  publishBatch(
+    messages: PublishBatch['messages'],
+    caller: Caller,
+    refused: (index: number, error: unknown) => void,
+  ): void {
+    const publishAll = (): void =>
+      messages.forEach((message, index) => {
+        try {
+          if (message instanceof FrameError) throw message
+          this.publish(message, caller)
+        } catch (error) {
+          refused(index, error)
+        }
+      })
+    if (this.#forwarding === undefined) publishAll()
+    else this.#forwarding.together(publishAll)
   }
 
   /** Publishes for the node itself; the number of subscriptions here that got the message. */

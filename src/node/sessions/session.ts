@@ -431,14 +431,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
       const { messages, u } = decodePublishBatch(frame, text)
       const refused: RefusedRow[] = []
       records.counters.publish += messages.length
-      messages.forEach((message, index) => {
-        try {
-          if (message instanceof FrameError) throw message
-          publications.publish(message, this.caller)
-        } catch (error) {
-          refused.push([index, this.#reasonOf(error)])
-        }
-      })
+      publications.publishBatch(messages, this.caller, (index, error) =>
+        refused.push([index, this.#reasonOf(error)]),
+      )
       this.#send(encodeBatchAck(u, refused))
     } catch (error) {
       this.#refuseOperation(frame, error)

@@ -29,6 +29,7 @@ import {
   type MeshLinks,
   type Offers,
   PEER_EXTENSIONS,
+  type PeerExtension,
   Peers,
   type RefusalRecord,
   type RoleHandler,
@@ -37,7 +38,7 @@ import {
 import type { Settings } from '../../settings/index.ts'
 import type { Connection, Network } from '../../transport/index.ts'
 import type { GoodbyeReason, GossipMessage, SyncMessage } from '../../wire/index.ts'
-import { hubFrame } from '../../wire/index.ts'
+import { BATCH_LIMIT_BYTES, hubFrame } from '../../wire/index.ts'
 import { routeKeyStore } from '../persistence/running-persistence.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import type { DialedSessions } from '../sessions/dialed-sessions.ts'
@@ -346,7 +347,7 @@ export class Fabric {
         requirePeerIdentity: isCredentialRequired(settings),
         // One token shared by all nodes is the usual case: its name says that a node is one of them, not which.
         credentialPerNode: false,
-        extensions: role && [...PEER_EXTENSIONS, `${role}/1`],
+        extensions: extensionsOf(settings, role),
       },
     )
   }
@@ -572,4 +573,12 @@ function seedsOf(settings: Settings, nodeId: string): Seeds {
   )
   const configured = [...peers.filter((url) => !isDnsPeerUrl(url)), ...members, ...hubs]
   return { role, hubs, configured, all: connect === null ? configured : [...configured, connect] }
+}
+
+/** A node announces batches of publications only if the largest one fits into a message. */
+function extensionsOf(settings: Settings, role: HubRole | undefined): readonly PeerExtension[] {
+  const extensions = [...PEER_EXTENSIONS]
+  if (settings.peerMessageBytesMax >= BATCH_LIMIT_BYTES) extensions.push('batches/1')
+  if (role !== undefined) extensions.push(`${role}/1`)
+  return extensions
 }

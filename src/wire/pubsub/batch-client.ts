@@ -38,8 +38,15 @@ export function offeringBatches(frame: string): string {
   return `${frame.slice(0, -1)},"batches":true}`
 }
 
+const PUBLISH_BATCH_HEAD = '{"role":"pubsub-publish-batch","rows":'
+
+/** Whether a text begins as {@link encodePublishBatch} prints it. */
+export function isPublishBatch(text: string): boolean {
+  return text.startsWith(PUBLISH_BATCH_HEAD)
+}
+
 export function encodePublishBatch(u: string, messages: readonly MessageParts[]): string {
-  return `{"role":"pubsub-publish-batch","rows":${encodeRows(messages)},"u":"${u}"}`
+  return `${PUBLISH_BATCH_HEAD}${encodeRows(messages)},"u":"${u}"}`
 }
 
 /** @param messages at least one */

@@ -46,7 +46,7 @@ describe('a batch of publications', () => {
   it('gives subscribers the same rows as single frames do', () => {
     fc.assert(
       fc.property(anyMessages, (messages) => {
-        const rows = notificationRows(read(encodePublishBatch('1', messages)) as Message[])
+        const rows = notificationRows(read(encodePublishBatch('1', messages)) as readonly Message[])
         expect(rows).toBe(notificationRows(messages.map(alone)))
         expect(rows).toBe(encodeRows(messages).replaceAll('"\\ud800"', '"\ufffd"'))
       }),
@@ -54,7 +54,7 @@ describe('a batch of publications', () => {
   })
 
   it('may have blanks between its values', () => {
-    const [message] = readRows(' [ [ "m" , [1.0] , 2 , "t" , "p" , {"h":1} ] ] ') as Message[]
+    const [message] = readRows(' [ [ "m" , [1.0] , 2 , "t" , "p" , {"h":1} ] ] ') as readonly Message[]
     expect(message?.text).toBe(
       '{"topic":"t","payload":[1.0],"timestamp":2.0,"message_id":"m","publisher":"p","headers":{"h":1},"routing_path":null,"current_hop":null}',
     )

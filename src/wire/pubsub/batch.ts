@@ -12,7 +12,7 @@ import { RowMessage, RowReader } from './row-reader.ts'
 export interface PublishBatch {
   readonly u: string
   /** For each row its message, or why its payload or headers can not be passed on. */
-  readonly messages: readonly (Message | FrameError)[]
+  readonly messages: readonly (RowMessage | FrameError)[]
 }
 
 /** The answer repeats the id. */

@@ -54,7 +54,7 @@ export class RowReader {
    * @returns its message, or why its payload or headers can not be passed on
    * @throws FrameError when the row has the wrong form
    */
-  read(row: unknown, index: number): Message | FrameError {
+  read(row: unknown, index: number): RowMessage | FrameError {
     if (!this.#begin(row)) throw new FrameError(`rows.${index}`, ROW_FORM)
     this.#at = skipSpace(this.#text, this.#at + 1)
     const idText = this.#next()
@@ -109,7 +109,7 @@ export class RowReader {
     idText: string,
     payloadText: string,
     headersText: string,
-  ): Message {
+  ): RowMessage {
     const message = new RowMessage()
     message.topic = this.#topic as string
     message.timestamp = this.#timestamp as number

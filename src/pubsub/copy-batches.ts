@@ -1,0 +1,123 @@
+/**
+ * Sends copies of messages to linked nodes. What came as a batch leaves as one for each node that announces `batches/1`: an ordinary
+ * `fabric-message` whose payload is a `pubsub-publish-batch`, with the id, topic and headers of its first message. Copies for a node keep their order.
+ */
+import {
+  BATCH_CHARACTERS_MAX,
+  BATCH_LIMIT_BYTES,
+  encodePublishBatch,
+  type FabricHeaders,
+  fabricFrame,
+  type Message,
+  type OutboundFrame,
+  RawJson,
+  RowMessage,
+} from '../wire/index.ts'
+
+/** The links to other nodes, as messages use them. */
+export interface ForwardingLinks {
+  isConnected(nodeId: string): boolean
+  /** False when the frame was not sent; never throws. */
+  send(nodeId: string, frame: OutboundFrame): boolean
+  /** Whether the node announced an extension of this implementation. */
+  has(nodeId: string, extension: 'sync/1' | 'batches/1'): boolean
+  frameBytesMax(nodeId: string): number
+}
+
+/** A message with the headers of its next hop. Its frame is made once, for all nodes that get it alone. */
+export class Copy {
+  readonly message: Message
+  readonly headers: FabricHeaders
+  #frame: OutboundFrame | undefined
+
+  constructor(message: Message, headers: FabricHeaders) {
+    this.message = message
+    this.headers = headers
+  }
+
+  get frame(): OutboundFrame {
+    this.#frame ??= frameOf(this, this.message.text)
+    return this.#frame
+  }
+}
+
+interface Batch {
+  readonly first: Copy
+  readonly messages: RowMessage[]
+  characters: number
+}
+
+export class CopyBatches {
+  /** Copies that links have taken, and that they have not. */
+  readonly counts = { copies_sent: 0, copies_failed: 0 }
+  readonly #links: ForwardingLinks
+  /** By node. */
+  readonly #open = new Map<string, Batch>()
+  #isCollecting = false
+
+  constructor(links: ForwardingLinks) {
+    this.#links = links
+  }
+
+  /** Collects the copies that `run` sends. It forwards the messages of one batch, so their headers differ only in id and metadata. */
+  together(run: () => void): void {
+    this.#isCollecting = true
+    try {
+      run()
+    } finally {
+      this.#isCollecting = false
+      for (const [peer, batch] of this.#open) this.#sendBatch(peer, batch)
+    }
+  }
+
+  /** False: the link did not take it. */
+  send(peer: string, copy: Copy): boolean {
+    const { headers, message } = copy
+    const isRow = this.#isCollecting && message instanceof RowMessage
+    const batch = this.#open.get(peer)
+    if (batch !== undefined) {
+      const characters = batch.characters + message.text.length
+      const isAlike = isRow && headers.metadata.text === batch.first.headers.metadata.text
+      if (isAlike && characters <= BATCH_CHARACTERS_MAX) {
+        batch.messages.push(message)
+        batch.characters = characters
+        return true
+      }
+      this.#sendBatch(peer, batch)
+    }
+    if (!isRow || !this.#takesBatches(peer)) return this.#transmit(peer, copy.frame, 1)
+    this.#open.set(peer, { first: copy, messages: [message], characters: message.text.length })
+    return true
+  }
+
+  #takesBatches(peer: string): boolean {
+    const links = this.#links
+    return links.has(peer, 'batches/1') && links.frameBytesMax(peer) >= BATCH_LIMIT_BYTES
+  }
+
+  #sendBatch(peer: string, { first, messages }: Batch): void {
+    this.#open.delete(peer)
+    const frame =
+      messages.length === 1 ? first.frame : frameOf(first, encodePublishBatch('', messages))
+    this.#transmit(peer, frame, messages.length)
+  }
+
+  #transmit(peer: string, frame: OutboundFrame, copies: number): boolean {
+    const isSent = this.#links.send(peer, frame)
+    if (isSent) this.counts.copies_sent += copies
+    else this.counts.copies_failed += copies
+    return isSent
+  }
+}
+
+function frameOf({ headers, message }: Copy, payloadText: string): OutboundFrame {
+  return fabricFrame({
+    message_id: message.messageId,
+    topic: message.topic,
+    message_type: 'pubsub',
+    delivery: 'broadcast',
+    payload: new RawJson(payloadText),
+    headers,
+    timestamp: message.timestamp,
+  })
+}
