@@ -1,7 +1,14 @@
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
-import { type Client, connect, createNode, type Message, type Node } from '../../src/index.ts'
+import {
+  type Client,
+  connect,
+  createNode,
+  type Message,
+  type Node,
+  RawJson,
+} from '../../src/index.ts'
 
 async function startNode(clientMessageBytesMax?: number): Promise<Node> {
   const settings = { monitoringEnabled: false, logLevel: 'CRITICAL' } as const
@@ -100,6 +107,16 @@ describe('many publications at once', () => {
     const steps: unknown[] = []
     await client.subscribe('step', ({ payload }) => steps.push(payload))
     expect(await client.call('work').then(() => [...steps])).toEqual([1, 2, 3])
+  })
+
+  it('of a program arrive one by one if a payload has no end', async () => {
+    const node = await startNode()
+    const client = await busyClient(node)
+    const received: unknown[] = []
+    await client.subscribe('a', ({ payload }) => received.push(payload))
+    for (const payload of [1, 2, new RawJson('[[['), 3]) node.publish('a', payload)
+    await client.call('echo', 1)
+    expect(received).toEqual([1, 2, 3])
   })
 
   it('pass a node that takes only small messages', async () => {

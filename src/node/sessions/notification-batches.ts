@@ -5,46 +5,14 @@
  * messages share one encoding of them. Sessions call {@link NotificationBatches.flush} before they send anything else, so no answer or
  * acknowledgement overtakes a notification.
  */
-import {
-  BATCH_CHARACTERS_MAX,
-  BATCH_MESSAGES_MAX,
-  type Message,
-  notificationRows,
-  type Subscription,
-} from '../../wire/index.ts'
-
-/** A session that takes batches. */
-export interface BatchReceiver {
-  /** Its batch that is not sent yet. Only {@link NotificationBatches} sets it. */
-  openBatch: OpenBatch | undefined
-  notify(message: Message, subscription: Subscription, origin: 'live'): void
-  notifyOfBatch(rows: string, subscription: Subscription): void
-}
-
-export class OpenBatch {
-  readonly subscription: Subscription
-  readonly messages: Message[] = []
-  /** Of the complete messages, which are longer than their rows. */
-  characters = 0
-
-  constructor(subscription: Subscription) {
-    this.subscription = subscription
-  }
-
-  takes({ text }: Message, subscription: Subscription): boolean {
-    return (
-      subscription === this.subscription &&
-      this.messages.length < BATCH_MESSAGES_MAX &&
-      this.characters + text.length <= BATCH_CHARACTERS_MAX
-    )
-  }
-}
+import { type Message, notificationRows, type Subscription } from '../../wire/index.ts'
+import { type Notifier, OpenBatch } from './notifier.ts'
 
 const NO_MESSAGES: readonly Message[] = []
 
 export class NotificationBatches {
   /** Those with an open batch, in the order in which they got their first message. */
-  #receivers: BatchReceiver[] = []
+  #receivers: Notifier[] = []
   /** The first message of this turn; undefined between turns. */
   #first: Message | undefined
   #hasSeveral = false
@@ -53,24 +21,16 @@ export class NotificationBatches {
   #encoded = NO_MESSAGES
   #rows = ''
 
-  add(receiver: BatchReceiver, message: Message, subscription: Subscription): void {
-    if (this.#first === undefined) {
-      this.#first = message
-      queueMicrotask(this.#endTurn)
-    } else if (message !== this.#first) this.#hasSeveral = true
-    if (!this.#hasSeveral && !this.#hadSeveral) {
-      receiver.notify(message, subscription, 'live')
+  /** Sends a live message now, or by the end of the turn. */
+  add(receiver: Notifier, message: Message, subscription: Subscription): void {
+    if (!receiver.takesBatches || this.#isLone(message)) {
+      receiver.send(message, subscription, 'live')
       return
     }
-    let batch = receiver.openBatch
-    if (batch === undefined) this.#receivers.push(receiver)
-    if (batch === undefined || !batch.takes(message, subscription)) {
-      this.#send(receiver)
-      batch = new OpenBatch(subscription)
-      receiver.openBatch = batch
-    }
-    batch.messages.push(message)
-    batch.characters += message.text.length
+    if (receiver.openBatch === undefined) this.#receivers.push(receiver)
+    else if (receiver.openBatch.add(message, subscription)) return
+    this.#send(receiver)
+    receiver.openBatch = new OpenBatch(message, subscription)
   }
 
   /** Sends all open batches now. */
@@ -83,19 +43,35 @@ export class NotificationBatches {
     this.#rows = ''
   }
 
-  #send(receiver: BatchReceiver): void {
+  /** Notes a message of this turn. True: it is the only one so far, and the previous turn had one too. */
+  #isLone(message: Message): boolean {
+    if (this.#first === undefined) {
+      this.#first = message
+      queueMicrotask(this.#endTurn)
+    } else if (message !== this.#first) this.#hasSeveral = true
+    return !this.#hasSeveral && !this.#hadSeveral
+  }
+
+  #send(receiver: Notifier): void {
     if (receiver.openBatch === undefined) return
     const { messages, subscription } = receiver.openBatch
     receiver.openBatch = undefined
-    if (messages.length === 1) receiver.notify(messages[0] as Message, subscription, 'live')
-    else receiver.notifyOfBatch(this.#rowsOf(messages), subscription)
+    try {
+      if (messages.length > 1) {
+        receiver.sendRows(this.#rowsOf(messages), subscription)
+        return
+      }
+    } catch {
+      // The node's program has published a `RawJson` without an end. Nobody above would catch the error.
+    }
+    for (const message of messages) receiver.send(message, subscription, 'live')
   }
 
   #rowsOf(messages: readonly Message[]): string {
     const encoded = this.#encoded
     if (messages.length !== encoded.length || messages.some((one, i) => one !== encoded[i])) {
-      this.#encoded = messages
       this.#rows = notificationRows(messages)
+      this.#encoded = messages
     }
     return this.#rows
   }

@@ -32,7 +32,6 @@ import {
   encodeBatchAck,
   encodeJson,
   encodeNotification,
-  encodeNotificationBatch,
   encodeRpcError,
   errorLine,
   type Frame,
@@ -55,7 +54,8 @@ import type { Systems } from '../wiring/systems.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
 import type { AdmittedRequests } from './admitted-requests.ts'
 import { SubscriptionError } from './in-process-subscriptions.ts'
-import type { BatchReceiver, NotificationBatches, OpenBatch } from './notification-batches.ts'
+import type { NotificationBatches } from './notification-batches.ts'
+import { Notifier } from './notifier.ts'
 import type { Publications } from './publications.ts'
 import { Replay } from './replay.ts'
 import type { SessionRecords } from './session-records.ts'
@@ -100,21 +100,19 @@ const PEER_ROLES: ReadonlySet<unknown> = new Set([
 const REPLAY_BUFFER_BYTES = 256 * 1024
 const REPLAY_PAUSE_MS = 5
 
-export class Session implements ConnectionHandlers, Subscriber, RequestSource, BatchReceiver {
+export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connection: Connection
   readonly inFlight = new LinkedList<object>()
   readonly connectedAt: number
   /** Takes the calls of a client, where the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
-  openBatch: OpenBatch | undefined
   readonly #deps: SessionDeps
   #caller: Caller
   #peer: AcceptedPeer | undefined
   /** The caller is that of a link. */
   #isNode = false
-  /** The client has offered to take notifications in batches. */
-  #takesBatches = false
-  #tails: Map<string, { readonly id: string }> | undefined
+  /** Made for the first subscription. */
+  #notifier: Notifier | undefined
   #replays: Map<string, Replay> | undefined
   /** Limits the answers to invalid frames; made for the first one. */
   #errorAnswers: TokenBucket | undefined
@@ -310,8 +308,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
   deliver(message: Message, subscription: Subscription): void {
     const replay = this.#replays?.get(subscription.subscriptionId)
     if (replay === undefined) {
-      if (this.#takesBatches) this.#deps.batches.add(this, message, subscription)
-      else this.notify(message, subscription, 'live')
+      this.#deps.batches.add(this.#notifications(), message, subscription)
       return
     }
     if (replay.addLive(message, this.#deps.settings.sendBufferBytesMax)) return
@@ -343,7 +340,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
         return
       }
       const { message, origin } = replay.next()
-      this.notify(message, subscription, origin)
+      this.#notifications().send(message, subscription, origin)
     }
     this.#replays.delete(subscription.subscriptionId)
   }
@@ -462,7 +459,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
         this.#send(encodeAck(u, false, outcome.error))
         return
       }
-      this.#takesBatches ||= this.#agreesToBatches(frame)
+      this.#notifications().takesBatches ||= this.#agreesToBatches(frame)
       const missed = subscription.getBacklog ? exchange.backlogFor(this, subscription) : []
       const synced = fabric.synced()
       if (synced === undefined) {
@@ -526,37 +523,16 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource, B
         exchange.unsubscribe(this, subscriptionId) || fabric.presence.unwatch(this, subscriptionId)
       this.#replays?.delete(subscriptionId)
       this.#send(encodeAck(u, known, null))
-      this.#tails?.delete(subscriptionId)
+      this.#notifier?.forget(subscriptionId)
       records.subscribed(known)
     } catch (error) {
       this.#refuseOperation(frame, error)
     }
   }
 
-  notify(message: Message, subscription: Subscription, origin: 'live' | 'backlog'): void {
-    this.#sendNotification(encodeNotification(message, this.#tailOf(subscription), origin))
-  }
-
-  notifyOfBatch(rows: string, subscription: Subscription): void {
-    this.#sendNotification(encodeNotificationBatch(rows, this.#tailOf(subscription)))
-  }
-
-  #tailOf({ subscriptionId }: Subscription): { readonly id: string } {
-    this.#tails ??= new Map()
-    let tail = this.#tails.get(subscriptionId)
-    if (tail === undefined) {
-      tail = notificationTail(subscriptionId)
-      this.#tails.set(subscriptionId, tail)
-    }
-    return tail
-  }
-
-  #sendNotification(text: string): void {
-    try {
-      this.connection.send(text)
-    } catch (error) {
-      this.#warnOnce('notification', `notification to ${this.label} left out: ${errorLine(error)}`)
-    }
+  #notifications(): Notifier {
+    this.#notifier ??= new Notifier(this.connection, this.#deps.records)
+    return this.#notifier
   }
 
   #unknownRole(frame: Frame): void {

@@ -54,7 +54,9 @@ describe('a batch of publications', () => {
   })
 
   it('may have blanks between its values', () => {
-    const [message] = readRows(' [ [ "m" , [1.0] , 2 , "t" , "p" , {"h":1} ] ] ') as readonly Message[]
+    const [message] = readRows(
+      ' [ [ "m" , [1.0] , 2 , "t" , "p" , {"h":1} ] ] ',
+    ) as readonly Message[]
     expect(message?.text).toBe(
       '{"topic":"t","payload":[1.0],"timestamp":2.0,"message_id":"m","publisher":"p","headers":{"h":1},"routing_path":null,"current_hop":null}',
     )
