@@ -39,7 +39,7 @@ const benches: Readonly<
   },
   pubsub: { about: 'one publisher, ten subscribers, beside a raw broadcaster', run: benchPubsub },
   queue: {
-    about: 'messages through queues, beside BullMQ, pg-boss and bare SQLite',
+    about: 'messages through queues, beside BullMQ, JetStream, pg-boss and bare SQLite',
     run: benchQueue,
   },
   cache: {

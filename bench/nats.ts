@@ -9,10 +9,12 @@ export interface NatsBroker {
   stop(): Promise<void>
 }
 
-/** Undefined when there is no `nats-server` on the search path. */
-export async function startNatsBroker(): Promise<NatsBroker | undefined> {
+/** @param args further options of the program. @returns undefined when there is no `nats-server` on the search path */
+export async function startNatsBroker(
+  args: readonly string[] = [],
+): Promise<NatsBroker | undefined> {
   const [port] = await freePorts(1)
-  const broker = spawn('nats-server', ['--addr', '127.0.0.1', '--port', String(port)], {
+  const broker = spawn('nats-server', ['--addr', '127.0.0.1', '--port', String(port), ...args], {
     stdio: 'ignore',
   })
   const gone = new Promise<void>((resolve) => {

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
+import { startNatsBroker } from './nats.ts'
 import { type Consumers, IN_FLIGHT, type Producer, type SendInput } from './queue-load.ts'
 import { startRedis } from './redis.ts'
 import { type Role, startRole } from './role.ts'
@@ -77,9 +78,13 @@ export async function startQueueNode(
 
 export async function startSqliteNode(
   sqliteSynchronous: 'NORMAL' | 'FULL',
+  checkout?: string,
 ): Promise<QueueNodeSystem> {
   const { folder, remove } = makeFolder()
-  const system = await startQueueNode({ mode: 'sqlite', dataDir: folder, sqliteSynchronous })
+  const system = await startQueueNode(
+    { mode: 'sqlite', dataDir: folder, sqliteSynchronous },
+    checkout,
+  )
   return {
     ...system,
     async stop() {
@@ -97,6 +102,19 @@ export async function startBullMq(
   return (
     redis &&
     startClients(['bullmq-producer', 'bullmq-consumer'], { port: redis.port }, () => redis.stop())
+  )
+}
+
+/** Undefined when NATS is not installed. */
+export async function startJetStream(): Promise<QueueSystem | undefined> {
+  const { folder, remove } = makeFolder()
+  const broker = await startNatsBroker(['--jetstream', '--store_dir', folder])
+  if (broker === undefined) {
+    remove()
+    return undefined
+  }
+  return startClients(['jetstream-producer', 'jetstream-consumer'], { url: broker.url }, () =>
+    broker.stop().then(remove),
   )
 }
 

@@ -1,6 +1,6 @@
 /**
- * Messages a second through a queue: sent, received and acknowledged. Ours in memory, in SQLite and in PostgreSQL, beside BullMQ on Redis, pg-boss on
- * the same PostgreSQL, and bare SQLite.
+ * Messages a second through a queue: sent, received and acknowledged. Ours in memory, in SQLite and in PostgreSQL, beside BullMQ on Redis,
+ * JetStream, pg-boss on the same PostgreSQL, and bare SQLite.
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
@@ -13,6 +13,7 @@ import {
   type QueueSystem,
   role,
   startBullMq,
+  startJetStream,
   startPgBoss,
   startQueueNode,
   startSqliteNode,
@@ -33,8 +34,8 @@ type Through = (input: SendInput) => Promise<number>
 interface Match {
   readonly ours: string
   readonly theirs: string
-  /** By messages in flight; for messages of 100 bytes. */
-  readonly targets: Readonly<Record<number, string>>
+  /** By size and messages in flight, such as `100b_64`. */
+  readonly targets: Readonly<Record<string, string>>
   /** Undefined: what it needs is not there. */
   start(
     report: Report,
@@ -50,10 +51,13 @@ export async function benchQueue({
   seconds,
 }: BenchOptions): Promise<void> {
   const report = new Report('queue')
+  const wanted = only.split(',')
   for (const match of matches(beside)) {
     const cells = SIZES.flatMap(({ bytes, name }) =>
       IN_FLIGHT.map((inFlight) => ({ bytes, inFlight, suffix: `${name}_${inFlight}` })),
-    ).filter(({ suffix }) => `${match.ours}_${suffix}`.includes(only))
+    ).filter(({ suffix }) =>
+      wanted.some((part) => `${match.ours}_${suffix} ${match.theirs}_${suffix}`.includes(part)),
+    )
     const started = cells.length === 0 ? undefined : await match.start(report)
     if (started === undefined) continue
     try {
@@ -66,14 +70,13 @@ export async function benchQueue({
           () => started.ours(load),
           () => started.theirs(load),
         )
-        const target = bytes === 100 ? match.targets[inFlight] : undefined
         const names = [`${match.ours}_${suffix}`, `${match.theirs}_${suffix}`] as const
         report.pair(
           `${match.ours}_vs_${match.theirs}_${suffix}`,
           'messages/s',
           names,
           outcome,
-          target ?? '-',
+          match.targets[suffix] ?? '-',
         )
       }
     } finally {
@@ -88,7 +91,7 @@ function matches(beside: string | undefined): Match[] {
     {
       ours: 'memory',
       theirs: beside === undefined ? 'sqlite_normal' : 'memory_other',
-      targets: beside === undefined ? {} : { 1: '>= 1', 64: '>= 1' },
+      targets: beside === undefined ? {} : { '100b_1': '>= 1', '100b_64': '>= 1' },
       start: async () =>
         both(
           await startQueueNode(null),
@@ -99,8 +102,8 @@ function matches(beside: string | undefined): Match[] {
     },
     ...(
       [
-        ['NORMAL', 'everysec', { 64: '>= 4' }],
-        ['FULL', 'always', { 1: '>= 1', 64: '>= 4' }],
+        ['NORMAL', 'everysec', { '100b_1': '>= 1.2', '100b_64': '>= 4', '10kb_64': '>= 1.5' }],
+        ['FULL', 'always', { '100b_1': '>= 1', '100b_64': '>= 4' }],
       ] as const
     ).map(([synchronous, appendFsync, targets]) => ({
       ours: `sqlite_${synchronous.toLowerCase()}`,
@@ -115,6 +118,19 @@ function matches(beside: string | undefined): Match[] {
         return undefined
       },
     })),
+    {
+      ours: 'sqlite_normal',
+      theirs: 'jetstream',
+      targets: { '100b_1': '>= 1.2' },
+      async start(report) {
+        const jetStream = await startJetStream()
+        if (jetStream !== undefined) return both(await startSqliteNode('NORMAL'), jetStream)
+        report.note(
+          'JetStream is left out: there is no nats-server (Debian: apt-get install nats-server)',
+        )
+        return undefined
+      },
+    },
     {
       ours: 'postgres',
       theirs: 'pg_boss',
@@ -142,8 +158,8 @@ function matches(beside: string | undefined): Match[] {
     // What the prototype of these queues reached, with more threads waking each other for one message.
     ...(
       [
-        ['NORMAL', { 1: '>= 0.016', 64: '>= 0.17' }],
-        ['FULL', { 1: '>= 0.011', 64: '>= 0.30' }],
+        ['NORMAL', { '100b_1': '>= 0.016', '100b_64': '>= 0.17' }],
+        ['FULL', { '100b_1': '>= 0.011', '100b_64': '>= 0.30' }],
       ] as const
     ).map(([synchronous, targets]) => ({
       ours: `in_process_${synchronous.toLowerCase()}`,

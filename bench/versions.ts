@@ -13,7 +13,7 @@ import type { BenchOptions } from './options.ts'
 import { type Contender, measureFreshPairs } from './pairs.ts'
 import { PAYLOAD } from './payload.ts'
 import { processorUs } from './processor-time.ts'
-import { startQueueNode } from './queue-systems.ts'
+import { startQueueNode, startSqliteNode } from './queue-systems.ts'
 import { Report } from './report.ts'
 import { type Operations, pin, type Role, startRole } from './role.ts'
 import type { CallClientInput } from './roles/fabric-client.ts'
@@ -34,6 +34,7 @@ export async function benchVersions({ beside, runs, seconds }: BenchOptions): Pr
     ['call_over_a_hop', startHop],
     ['publication', startPublications],
     ['queue_message', startQueue],
+    ['durable_queue_message', startDurableQueue],
   ] as const) {
     const outcome = await measureFreshPairs(
       runs,
@@ -97,6 +98,15 @@ async function startQueue(checkout: string, seconds: number): Promise<Contender>
   return contender([node, ...clients], seconds, (length) =>
     through({ seconds: length, inFlight: 64, bytes: 100 }),
   )
+}
+
+/** The same in SQLite at `NORMAL`. */
+async function startDurableQueue(checkout: string, seconds: number): Promise<Contender> {
+  const { clients, node, stop, through } = await startSqliteNode('NORMAL', checkout)
+  const measured = contender([node, ...clients], seconds, (length) =>
+    through({ seconds: length, inFlight: 64, bytes: 100 }),
+  )
+  return { ...measured, stop }
 }
 
 type Process = Pick<Role<Operations>, 'pid' | 'stop'>

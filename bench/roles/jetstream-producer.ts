@@ -1,0 +1,8 @@
+/** Sends to JetStream: a call of `publish` for each message, which the stream answers. */
+import { jetstream } from '@nats-io/jetstream'
+import { connect } from '@nats-io/transport-node'
+import { producer } from '../queue-load.ts'
+import { roleInput, serveRole } from '../role.ts'
+
+const client = jetstream(await connect({ servers: roleInput<{ readonly url: string }>().url }))
+serveRole(producer((queue, message) => client.publish(queue, JSON.stringify(message))))
