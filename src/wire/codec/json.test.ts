@@ -103,6 +103,17 @@ describe('encodeJson', () => {
     )
   })
 
+  it('says the same of long texts, whatever character they contain', () => {
+    const character = fc.oneof(awkward, fc.nat(0xff).map(String.fromCharCode))
+    fc.assert(
+      fc.property(character, fc.nat(9_000), fc.jsonValue({ maxDepth: 1 }), (odd, at, other) => {
+        const text = `${'x'.repeat(at)}${odd}`.padEnd(9_000, 'y')
+        for (const value of [text, [text, undefined, other], { text, other, left: undefined }])
+          expect(encodeJson(value)).toBe(JSON.stringify(value))
+      }),
+    )
+  })
+
   it('carries any nested text untouched, wherever it stands', () => {
     fc.assert(
       fc.property(jsonText, (text) => {

@@ -35,7 +35,15 @@ const DEEP = 16
 /** More elements than any message has, in a list that may have been made by one assignment to `length`. */
 const ELEMENTS_MAX = 50_000_000
 
+/**
+ * `JSON.stringify` takes four times as long for a text as a search that finds nothing to escape in it. A value is printed member by member where that
+ * pays: if its texts have so many characters for each of its members.
+ */
+const LONG_TEXT_CHARACTERS = 500
+
 let rawSeen = false
+/** Characters of the texts that {@link isPlain} has met, less {@link LONG_TEXT_CHARACTERS} for each member. */
+let textSurplus = 0
 let deepSeen = 0
 
 /** One JSON value, kept as the text it arrived in (or is sent as). Immutable. */
@@ -117,14 +125,26 @@ export function encodeMembers(members: Readonly<Record<string, unknown>>): strin
 
 function encodeAt(value: object, depth: number): string {
   deepSeen = 0
-  if (!isPlain(value, depth)) return encodeCarefully(value, depth)
+  textSurplus = 0
+  if (!isPlain(value, depth) || textSurplus > 0) return encodeCarefully(value, depth)
   rawSeen = false
   const text = JSON.stringify(value)
   return rawSeen || text.includes('\\ud') ? encodeCarefully(value, depth) : text
 }
 
 function encodeString(value: string): string {
-  return JSON.stringify(value.isWellFormed() ? value : value.toWellFormed())
+  if (!value.isWellFormed()) return JSON.stringify(value.toWellFormed())
+  return value.length > LONG_TEXT_CHARACTERS && !needsEscapes(value)
+    ? `"${value}"`
+    : JSON.stringify(value)
+}
+
+/** Any character before the space. */
+const CONTROL = /[^ -\uffff]/
+
+/** Three searches, for one pattern with all of them is as slow as printing. */
+function needsEscapes(text: string): boolean {
+  return text.includes('"') || text.includes('\\') || CONTROL.test(text)
 }
 
 /** Printable ASCII that JSON writes as it is: what ids and URLs are made of. */
@@ -172,8 +192,11 @@ function isPlain(value: object, depth: number): boolean {
 }
 
 function isPlainMember(member: unknown, depth: number): boolean {
+  textSurplus -= LONG_TEXT_CHARACTERS
   switch (typeof member) {
     case 'string':
+      textSurplus += member.length
+      return true
     case 'number':
     case 'boolean':
     case 'undefined':
