@@ -95,6 +95,9 @@ export interface CalledFunction {
   readonly versionText: string
 }
 
+/** The abort of a call, for the node's own functions: it needs no `AbortSignal`. */
+export type Abortable = Pick<RunningCall, 'abortReason' | 'offAbort' | 'onAbort'>
+
 export class RunningCall implements Call {
   readonly requestId: string
   readonly command: string

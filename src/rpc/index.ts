@@ -3,7 +3,7 @@
  * turns a request into levels of commands, runs them and answers. Knows no connections. Start at execution/executor.ts.
  */
 
-export { type Call, type Caller, unfollowed } from './call.ts'
+export { type Abortable, type Call, type Caller, RunningCall, unfollowed } from './call.ts'
 export {
   Executor,
   type ExecutorOptions,

@@ -88,6 +88,20 @@ describe('a client without a library for queues', () => {
     expect(await waiting).toMatchObject([{ payload: 'late', attempt: 1 }])
   })
 
+  it('waits no longer once its connection has ended', async () => {
+    await call('queue_create', { queue_name: 'left' })
+    const waiting = () => node.queues?.get('left')?.statistics().waiting_receivers
+    const other = await connect(node.url)
+    const kwargs = { queue_name: 'left', wait_seconds: 20 }
+    const received = other.callWith({ kwargs }, 'queue_receive').catch(() => 'closed')
+    await other.call('queue_info', 'left')
+    expect(waiting()).toBe(1)
+    await other.close()
+    expect(await received).toBe('closed')
+    while (waiting() !== 0) await call('queue_info', { queue_name: 'left' })
+    await call('queue_delete', { queue_name: 'left' })
+  })
+
   it('gets more time for a message, and reports how far its work is', async () => {
     await call('queue_create', { queue_name: 'films' })
     await call('queue_send', { queue_name: 'films', payload: 1 })

@@ -6,6 +6,7 @@ import {
   LinkedList,
   type ListHandle,
 } from '../../../base/index.ts'
+import type { Abortable } from '../../../rpc/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
 import type { KnownConsumer } from '../observability/known-consumer.ts'
 import { TooManyReceiversError } from './errors.ts'
@@ -24,6 +25,8 @@ export interface ReceiveRequest {
   readonly takesUnstored?: boolean
   /** Ends the wait. */
   readonly signal?: AbortSignal | undefined
+  /** Its abort ends the wait too. That costs far less than making its signal. */
+  readonly call?: Abortable | undefined
 }
 
 export interface Receiver {
@@ -71,17 +74,21 @@ export class Receivers {
   wait(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#line.size >= RECEIVERS_MAX)
       throw new TooManyReceiversError(this.#queue, RECEIVERS_MAX)
-    const { signal } = request
+    const { call, signal } = request
     return new Promise((resolve, reject) => {
       const leave = () => this.answer(receiver, [])
+      const unhook = () => {
+        call?.offAbort(leave)
+        signal?.removeEventListener('abort', leave)
+      }
       const receiver: Receiver = {
         request,
         answer(messages) {
-          signal?.removeEventListener('abort', leave)
+          unhook()
           resolve(messages)
         },
         refuse(error) {
-          signal?.removeEventListener('abort', leave)
+          unhook()
           reject(error)
         },
         handle: undefined,
@@ -92,8 +99,9 @@ export class Receivers {
         receiver,
         this.#clock.monotonic() + (request.waitSeconds ?? 0) * 1000,
       )
-      if (signal?.aborted === true) leave()
-      else signal?.addEventListener('abort', leave)
+      call?.onAbort(leave)
+      signal?.addEventListener('abort', leave)
+      if (call?.abortReason !== undefined || signal?.aborted === true) leave()
     })
   }
 

@@ -1,5 +1,5 @@
 /** Functions for consumers: receive messages, then acknowledge or reject each. Those whose work takes long ask for more time, and report progress. */
-import type { Call } from '../../../rpc/index.ts'
+import { type Call, RunningCall } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../../system/index.ts'
 import type { MessageAttempt } from '../core/acknowledgements.ts'
 import { andThen } from '../core/and-then.ts'
@@ -87,7 +87,8 @@ function receiveFunction(
           subscriberId,
           consumer: asked(queueName, subscriberId, call.caller, waitSeconds > 0),
           takesUnstored: true,
-          signal: waitSeconds > 0 ? call.signal : undefined,
+          call: call instanceof RunningCall ? call : undefined,
+          signal: call instanceof RunningCall ? undefined : call.signal,
         }
         return queue.receive(request).then(receivedText)
       })

@@ -17,5 +17,10 @@ export function createReceivedText(): (messages: readonly ReceivedQueueMessage[]
     return `{"message_id":${quoted(message.message_id)},"topic":${quoted(message.topic)},"payload":${payload.text},"delivery_guarantee":"${message.delivery_guarantee}","options":${latest.text},"created_at":${message.created_at},"attempt":${message.attempt}}`
   }
 
-  return (messages) => new RawJson(`[${messages.map(messageText).join(',')}]`)
+  return (messages) => {
+    // Not by `join`, which would copy all payloads once more.
+    let list = ''
+    for (const message of messages) list += `${list === '' ? '' : ','}${messageText(message)}`
+    return new RawJson(`[${list}]`)
+  }
 }
