@@ -2,6 +2,7 @@
  * What consumers report of the messages they have: acknowledged, rejected, more time, progress. It counts at once; of a durable queue, the consumer
  * gets its answer when the outcome is stored.
  */
+import type { Cancel } from '../../../base/index.ts'
 import { checkExtension, checkProgress } from './config.ts'
 import { GIVEN_BACK } from './dead-letters.ts'
 import type { EarlyDelivery } from './early-delivery.ts'
@@ -18,14 +19,21 @@ export interface Extension {
 
 export type MessageAttempt = readonly [messageId: string, attempt: number]
 
+/** How long the answer to an acknowledgement may wait for the next delivery, if its consumer does not wait for that answer. */
+const ANSWER_DELAY_MS = 5
+
 export class Acknowledgements {
   readonly #state: LocalQueueState
   readonly #lifecycle: MessageLifecycle
   /**
-   * Answers to acknowledgements that are stored. They wait for the next round of deliveries, and leave together with the messages of their
-   * consumer: reading and writing two answers at once costs half as much.
+   * Answers to acknowledgements that are stored. They wait for the next delivery or round, and leave together with the messages of their
+   * consumer: that saves the node a write, and the consumer a wake-up.
    */
   #answers: (() => void)[] = []
+  /** Set while a timer runs that sends them without a delivery. */
+  #cancelDelay: Cancel | undefined
+  /** The consumer that asked for messages last, unless an acknowledgement has come since. It does not wait for the answers to its own. */
+  #receiving: string | undefined
 
   constructor(state: LocalQueueState, lifecycle: MessageLifecycle) {
     this.#state = state
@@ -62,12 +70,13 @@ export class Acknowledgements {
     }
     const { journal } = this.#state
     if (journal === undefined || late.length === messages.length) return late
+    this.#receiving = undefined
     const written = journal.writtenSoon()
     const stored =
       early.length === 0
         ? written
         : Promise.all([written, ...early.map((delivery) => delivery.removed())])
-    return stored.then(() => this.#withNextRound(late))
+    return stored.then(() => this.#withNextDelivery(late, subscriberId))
   }
 
   /** Of a durable queue the answer is a promise. */
@@ -117,12 +126,22 @@ export class Acknowledgements {
     return true
   }
 
+  /** A consumer asks for messages. */
+  noteReceive(subscriberId: string): void {
+    this.#receiving = subscriberId
+  }
+
   /** Answers consumers whose acknowledgements are stored by now. */
   answerStored(): void {
     if (this.#answers.length === 0) return
     const answers = this.#answers
     this.#answers = []
     for (const answer of answers) answer()
+  }
+
+  close(): void {
+    this.#cancelDelay?.()
+    this.answerStored()
   }
 
   /** A message that is in flight to the consumer, in this attempt if one is named. */
@@ -162,11 +181,17 @@ export class Acknowledgements {
     return journal === undefined || !isDone ? isDone : journal.written().then(() => true)
   }
 
-  #withNextRound<T>(answer: T): T | Promise<T> {
+  #withNextDelivery<T>(answer: T, subscriberId: string): T | Promise<T> {
     if (this.#state.isClosed) return answer
-    return new Promise((resolve) => {
-      this.#answers.push(() => resolve(answer))
-      this.#state.rounds.schedule()
+    if (this.#receiving === subscriberId) this.#answerAfterDelay()
+    else this.#state.rounds.schedule()
+    return new Promise((resolve) => this.#answers.push(() => resolve(answer)))
+  }
+
+  #answerAfterDelay(): void {
+    this.#cancelDelay ??= this.#state.env.timers.after(ANSWER_DELAY_MS, () => {
+      this.#cancelDelay = undefined
+      this.answerStored()
     })
   }
 }

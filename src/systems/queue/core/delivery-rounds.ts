@@ -89,6 +89,7 @@ export class DeliveryRounds {
       this.#pending.take(stored)
       out.push(this.#lifecycle.receive(stored, request))
     }
+    if (out.length > 0) this.#acknowledgements.answerStored()
     return out
   }
 

@@ -133,6 +133,33 @@ describe('a message for a consumer that waits', () => {
     expect(texts(await open().receive({ subscriberId: 'w' }))).toEqual([])
   })
 
+  it('has its acknowledgement answered with the next message if its consumer has asked for one, or a moment later', async () => {
+    const { acknowledge, answers, env, queue, send, take, write } = slowDisk()
+    const acknowledged = () => answers.filter((answer) => answer.startsWith('acknowledge')).length
+    async function pass(got: readonly ReceivedQueueMessage[]): Promise<ReceivedQueueMessage[]> {
+      await acknowledge(got)
+      const next = await take()
+      await write()
+      return next
+    }
+    const first = await take()
+    await send('1')
+    const second = await pass(first)
+    expect(acknowledged()).toBe(0)
+    await send('2')
+    expect(acknowledged()).toBe(1)
+
+    const third = await pass(second)
+    await env.advance(5)
+    expect(acknowledged()).toBe(2)
+
+    await send('3')
+    await pass(third)
+    queue.close()
+    await macroTurn()
+    expect(acknowledged()).toBe(3)
+  })
+
   it('comes back when its consumer gives it up before it is stored', async () => {
     const { acknowledge, answers, env, queue, send, take, write } = slowDisk({
       default_visibility_timeout_seconds: 5,

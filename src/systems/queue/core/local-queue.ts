@@ -173,6 +173,7 @@ export class LocalQueue implements Queue {
     const { waitSeconds = 0 } = request
     checkCount(name, 'max', request.max)
     checkSeconds(name, 'waitSeconds', request.waitSeconds)
+    this.#acknowledgements.noteReceive(request.subscriberId)
     // While messages are being fetched, an answer without any would be wrong.
     while (this.#store !== undefined && this.#rounds.isStoreAhead() && !this.#state.isClosed) {
       await this.#store.backlog.fetching
@@ -303,7 +304,7 @@ export class LocalQueue implements Queue {
     const left = this.#enqueuer.waiting + limits.inFlight + this.#state.jobs.blocked.size
     this.#state.isClosed = true
     for (const { early } of messages.values()) early?.refuse()
-    this.#acknowledgements.answerStored()
+    this.#acknowledgements.close()
     rounds.close()
     this.#pending.close()
     this.#lifecycle.close()
