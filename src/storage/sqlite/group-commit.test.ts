@@ -1,4 +1,4 @@
-import { MessageChannel } from 'node:worker_threads'
+import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
 import { describe, expect, it } from 'vitest'
 import type { Call } from '../calls.ts'
 import { GroupCommit } from './group-commit.ts'
@@ -32,6 +32,29 @@ describe('calls to the thread with the file', () => {
     // The thread need not know which of them could wait.
     const change = patient.slice(0, 4)
     expect(groups).toEqual([[change, urgent], [change]])
+    port1.close()
+  })
+
+  it('that carry much text go to the thread as soon as it is free, within the turn', async () => {
+    const { port1, port2 } = new MessageChannel()
+    const group = new GroupCommit(port1, new Int32Array(new SharedArrayBuffer(4)))
+    port2.postMessage(packAnswers([{ value: { path: 'path', remarks: [] } }]))
+    await group.opened
+    const message = { body: 'x'.repeat(40_000), rank: 0, sentMs: 1, dueMs: null, keep: true }
+    const add = () => group.ask(['queues', 'add', 'jobs', message])
+    const posted = () => unpackCalls(receiveMessageOnPort(port2)?.message ?? []).length
+
+    const first = add()
+    expect(posted()).toBe(0)
+    const second = add()
+    expect(posted()).toBe(2)
+    void add()
+    void add()
+    expect(posted()).toBe(0)
+    port2.postMessage(packAnswers([{ value: 1 }, { value: 2 }]))
+    void add()
+    expect(posted()).toBe(3)
+    expect(await Promise.all([first, second])).toEqual([1, 2])
     port1.close()
   })
 })

@@ -19,6 +19,8 @@ interface Pending {
 
 /** Texts that may wait for the disk; more is refused, for its sender to slow down. */
 const WAITING_BYTES_MAX = 16 * 2 ** 20
+/** Texts that are worth a transaction without waiting for the end of the turn. */
+const GROUP_BYTES = 2 ** 16
 /** How long calls wait for others that may take their time. */
 const PATIENCE_MS = 3
 /** The thread answers when the disk does. */
@@ -121,11 +123,19 @@ export class GroupCommit {
 
   /** After the turn, so that all connections that had something to say share the transaction. */
   #schedule(): void {
+    if (this.#waitingBytes >= GROUP_BYTES) this.#postWithinTurn()
     if (this.#isScheduled || this.#running !== undefined || this.#waiting.length === 0) return
     if (this.#isUrgent) {
       this.#isScheduled = true
       setImmediate(() => this.#postNext())
     } else this.#patience ??= setTimeout(() => this.#endPatience(), PATIENCE_MS)
+  }
+
+  /** A turn that reads many long messages takes milliseconds. The thread stores the first ones meanwhile. */
+  #postWithinTurn(): void {
+    const answers = this.#receiveNow()
+    if (answers === undefined) this.#postNext()
+    else this.#receive(answers)
   }
 
   #endPatience(): void {
