@@ -7,6 +7,7 @@ import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { root } from './bootstrap.mjs'
+import { withoutBuiltInImports } from './built-in-modules.ts'
 import { inAscii } from './in-ascii.ts'
 import { loadGroups } from './load-groups.ts'
 
@@ -62,7 +63,7 @@ export async function joinModules(dist: string): Promise<void> {
   })
   for (const name of globSync('**/*.js', { cwd: joined })) {
     const file = path.join(joined, name)
-    writeFileSync(file, inAscii(readFileSync(file, 'utf8')))
+    writeFileSync(file, inAscii(withoutBuiltInImports(readFileSync(file, 'utf8'))))
   }
   for (const name of modules) if (name !== FIRST) rmSync(path.join(dist, name))
   cpSync(joined, dist, { recursive: true })

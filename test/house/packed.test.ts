@@ -119,11 +119,13 @@ describe('the packed package', () => {
     )
   })
 
-  it('starts a node from few files, and without the web framework and the client behind fetch', async () => {
+  it('starts a node from few files, and without what it does not use', async () => {
     writeFileSync(path.join(project.folder, 'loading.mjs'), loading)
     const { builtIn, files } = JSON.parse((await node(['loading.mjs'])).stdout)
     expect(files.length).toBeLessThan(100)
-    expect([...files, ...builtIn].filter((name) => /fastify|undici/.test(name))).toEqual([])
+    expect([...files, ...builtIn].filter((name) => /fastify|undici|parse_args/.test(name))).toEqual(
+      [],
+    )
   })
 
   it('has the help of each setting for editors', () => {
