@@ -195,7 +195,7 @@ export abstract class SocketConnection implements Connection {
     counters.messagesReceived++
     counters.bytesReceived += end - start
     const text = chunk.toString(undefined, start, end)
-    if (turn.hasMessages) this.#yieldIfLate()
+    if (turn.hasMessages) this.#yieldIfLate(endYieldAfterPoll)
     turn.hasMessages = true
     // Invalid bytes are decoded as the replacement character, which few valid texts contain.
     if (text.includes('\ufffd') && !isUtf8(chunk.subarray(start, end))) {
@@ -207,19 +207,19 @@ export abstract class SocketConnection implements Connection {
     } else {
       this.#handle(text)
     }
-    if (turn.mayContinue) this.#yieldIfLate()
+    if (turn.mayContinue) this.#yieldIfLate(endYieldAfterPoll)
   }
 
-  #yieldIfLate(): void {
+  #yieldIfLate(end: typeof endYield): void {
     if (this.#takesTurns && !this.#paused && performance.now() - turn.startedMs > TURN_MS)
-      this.#yield()
+      this.#yield(end)
   }
 
-  #yield(): void {
+  #yield(end: typeof endYield): void {
     if (!this.isOpen) return
     this.#isYielding = true
     this.#pause()
-    setImmediate(endYield, this)
+    setImmediate(end, this)
   }
 
   /** All others have been read from. */
@@ -334,9 +334,10 @@ export abstract class SocketConnection implements Connection {
     for (let i = 0; i < inbox.length; i++) {
       this.#handle(inbox[i] as string | Error)
       if (this.#state !== 'open') break
-      if (i < inbox.length - 1) this.#yieldIfLate()
+      if (i < inbox.length - 1) this.#yieldIfLate(endYield)
       // What has arrived since would be read in this turn.
-      else if (this.#takesTurns && !this.#paused && this.socket.readableLength > 0) this.#yield()
+      else if (this.#takesTurns && !this.#paused && this.socket.readableLength > 0)
+        this.#yield(endYield)
       // Otherwise the answer to this message has filled the buffer again.
       if (this.#paused) {
         this.#queued = inbox.slice(i + 1)
@@ -387,6 +388,11 @@ function startTurn(chunk?: Buffer): void {
 
 function endYield(connection: SocketConnection): void {
   connection.endYield()
+}
+
+/** Node.js runs immediates right after the reads of one poll. Only the next poll finds what has arrived on other sockets during those reads. */
+function endYieldAfterPoll(connection: SocketConnection): void {
+  setImmediate(endYield, connection)
 }
 
 function assertFits(text: string, bytesMax: number): void {

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { dialNativeWebSocket } from '../../src/transport/browser.ts'
@@ -352,6 +352,15 @@ describe('a client that sends without a pause', () => {
       for (const endMs = performance.now() + 0.5; performance.now() < endMs; );
     }
     expect(await handledBeforeAnother(400, 'a'.repeat(100), busy)).toBeLessThan(40)
+  })
+
+  it('has one turn, and no second one, before what arrived during it is read', async () => {
+    let nowMs = performance.now()
+    using _ = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+    const takeWholeTurn = () => {
+      nowMs += 1
+    }
+    expect(await handledBeforeAnother(10, 'a', takeWholeTurn)).toBe(1)
   })
 })
 
