@@ -108,10 +108,16 @@ export class WebServer {
 
   #withApp(socket: Duplex, answer: (app: FastifyInstance) => void): void {
     this.#app ??= this.#init.createApp()
-    this.#app.then(answer, (error: unknown) => {
-      this.#app = undefined
-      this.#init.log.error(`the monitoring service can not answer: ${errorLine(error)}`, error)
-      socket.destroy()
-    })
+    this.#app.then(
+      (app) => {
+        // A stream of events would never hear of a connection that has ended before it began.
+        if (!socket.destroyed) answer(app)
+      },
+      (error: unknown) => {
+        this.#app = undefined
+        this.#init.log.error(`the monitoring service can not answer: ${errorLine(error)}`, error)
+        socket.destroy()
+      },
+    )
   }
 }
