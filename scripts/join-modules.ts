@@ -41,6 +41,7 @@ export async function joinModules(dist: string): Promise<void> {
   const bundle = await rolldown({
     input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
     platform: 'node',
+    // Groups require it. No entry gains an export by it, since what entries share is in groups.
     preserveEntrySignatures: 'allow-extension',
     external: isLeftOut,
     plugins: [keepPlaces(dist)],

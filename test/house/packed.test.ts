@@ -66,13 +66,15 @@ for (const entry of [main, client, ledger, testing, transport]) {
   for (const [name, value] of Object.entries(entry)) copies.set(name, (copies.get(name) ?? new Set()).add(value))
 }
 const several = [...copies].filter(([, values]) => values.size > 1).map(([name]) => name)
+// The bundler gives what files share names of one or two letters.
+const internal = [...copies.keys()].filter((name) => name.length <= 2)
 const fabric = await testing.createTestFabric({ nodes: 1, seed: 1 })
 const error = await fabric.call(0, 'unknown').catch((error) => error)
 // A thread has the file open, and finds its code in the package.
 const held = await ledger.openLedger('packed.sqlite', ledger.createChain())
 await held.append('oak', [])
 await held.close()
-console.log(several, error instanceof main.RpcError, error instanceof client.MpregError, held.chain.height)
+console.log([...several, ...internal], error instanceof main.RpcError, error instanceof client.MpregError, held.chain.height)
 await fabric.close()
 
 const node = await main.createNode({ port: 0, logLevel: 'ERROR' })
