@@ -37,7 +37,7 @@ const benches: Readonly<
     about: 'start of an installed package until its URL is printed, and its memory',
     run: benchStartup,
   },
-  pubsub: { about: 'one publisher, ten subscribers, beside a raw broadcaster', run: benchPubsub },
+  pubsub: { about: 'publications, beside a raw broadcaster and NATS', run: benchPubsub },
   queue: {
     about: 'messages through queues, beside BullMQ, JetStream, pg-boss and bare SQLite',
     run: benchQueue,
