@@ -26,7 +26,7 @@ async function busyClient(node: Node): Promise<Client> {
   return client
 }
 
-/** The roles of the frames that a plain WebSocket gets for a subscription while the node publishes four messages at once. */
+/** The roles of the frames that a plain subscriber gets before the result of a function that publishes four messages. */
 async function rolesFor(node: Node, offer: object): Promise<string[]> {
   const socket = new WebSocket(node.url)
   onTestFinished(() => socket.terminate())
@@ -36,11 +36,11 @@ async function rolesFor(node: Node, offer: object): Promise<string[]> {
   socket.send(JSON.stringify({ role: 'pubsub-subscribe', subscription, u: '1', ...offer }))
   await once(socket, 'message')
   const roles: string[] = []
-  socket.on('message', (data) => roles.push(JSON.parse(`${data}`).role))
-  for (const n of [1, 2, 3, 4]) node.publish('a', n)
-  socket.send(JSON.stringify({ role: 'pubsub-unsubscribe', subscription_id: 's', u: '2' }))
-  while (!roles.includes('pubsub-ack')) await once(socket, 'message')
-  return roles.slice(0, -1)
+  socket.on('message', (data) => roles.push(JSON.parse(`${data}`).role ?? 'result'))
+  node.register('work', () => [1, 2, 3, 4].map((n) => node.publish('a', n)))
+  socket.send(JSON.stringify({ role: 'rpc', u: '2', cmds: [{ name: 'w', fun: 'work', args: [] }] }))
+  while (!roles.includes('result')) await once(socket, 'message')
+  return roles.slice(0, roles.indexOf('result'))
 }
 
 describe('many publications at once', () => {
@@ -98,15 +98,6 @@ describe('many publications at once', () => {
       { reason: { name: 'OperationRefusedError', message: expect.stringContaining('segments') } },
       { status: 'fulfilled' },
     ])
-  })
-
-  it('of a function arrive before its result', async () => {
-    const node = await startNode()
-    node.register('work', () => [1, 2, 3].map((n) => node.publish('step', n)))
-    const client = await busyClient(node)
-    const steps: unknown[] = []
-    await client.subscribe('step', ({ payload }) => steps.push(payload))
-    expect(await client.call('work').then(() => [...steps])).toEqual([1, 2, 3])
   })
 
   it('of a program arrive one by one if a payload has no end', async () => {
