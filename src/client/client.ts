@@ -3,14 +3,11 @@
  * move to each new connection. Its interface is described in api.ts.
  */
 import {
-  backOff,
   consoleLog,
   createRealEnv,
   DeadlineQueue,
   type Env,
-  isThenable,
   type LogScope,
-  type TraceContext,
   TransientMap,
 } from '../base/index.ts'
 import {
@@ -23,17 +20,7 @@ import {
   MessageTooLargeError,
   Reconnector,
 } from '../transport/browser.ts'
-import {
-  type CommandInit,
-  encodeRpcRequest,
-  followedFrame,
-  parseJson,
-  type RawJson,
-  type Row,
-  scanPlainResult,
-  type WaitFor,
-  type WaitTarget,
-} from '../wire/browser.ts'
+import { type CommandInit, parseJson, type RawJson, scanPlainResult } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type {
   CallOptions,
@@ -48,18 +35,17 @@ import type {
 } from './api.ts'
 import type { CacheOptions } from './cache/cache-api.ts'
 import { encodeCall, NO_TARGET } from './call-frame.ts'
-import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
+import { checkOptions } from './check-options.ts'
 import { ClientBase, type SubscribeArguments } from './client-base.ts'
 import type { Moment } from './elapsed-time.ts'
 import {
   ClientClosedError,
   ConnectionLostError,
   NotConnectedError,
-  OverloadedError,
   RequestTimeoutError,
   TooManyPendingError,
 } from './errors.ts'
-import { createFollowed, type Followed, type PartReceiver } from './followed-requests.ts'
+import { createFollowed, type Followed } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
 import {
   MACHINE_REDIAL_MS,
@@ -67,11 +53,13 @@ import {
   type Repetition,
   withRepetition,
 } from './machine-session.ts'
+import { type CallLink, NodeCalls } from './node-calls.ts'
+import { OwnerCallbacks } from './owner-callbacks.ts'
 import { type CacheKind, type Kind, mayHaveRun, type Pending } from './pending-request.ts'
 import { NodeSubscriptions, type SubscriptionLink } from './topics/node-subscriptions.ts'
 import { type MessageIdentity, Publisher, type PublisherLink } from './topics/publisher.ts'
-import { messagesIn, type Subscription, type SubscriptionRecord } from './topics/subscription.ts'
-import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from './traced-call.ts'
+import type { Subscription } from './topics/subscription.ts'
+import type { TracedCall } from './traced-call.ts'
 
 export const REQUEST_TIMEOUT_MS = 35_000
 /** How long an acknowledgement of publish, subscribe and unsubscribe may take. */
@@ -112,6 +100,7 @@ export class NodeClient extends ClientBase {
   readonly #env: Env
   readonly #log: LogScope
   readonly #callLog: LogScope
+  readonly #callbacks: OwnerCallbacks
   readonly #id: string
   readonly #pending = new TransientMap<Pending>()
   readonly #deadlines: DeadlineQueue<Pending>
@@ -119,6 +108,7 @@ export class NodeClient extends ClientBase {
   readonly #publisher: Publisher
   readonly #reconnector: Reconnector
   readonly #followed: Followed
+  readonly #calls: NodeCalls
   readonly #stopHeartbeat: () => void
   #connection: Connection | undefined
   /** The node of the present connection takes batches of publications. */
@@ -133,7 +123,6 @@ export class NodeClient extends ClientBase {
   #lastFailure: Error | undefined
   #badFrameLogged = false
   #requestsSent = 0
-  #messagesReceived = 0
   #framesIgnored = 0
   #connects = 0
 
@@ -146,6 +135,7 @@ export class NodeClient extends ClientBase {
     this.#env = env
     const { clock, log, random, timers } = env
     this.#log = log.scope('client')
+    this.#callbacks = new OwnerCallbacks(this.#log)
     this.#callLog = log.scope('client.api')
     this.#id = `pubsub_client_${random.ulid()}`
     this.#lastSentMs = clock.monotonic()
@@ -166,7 +156,7 @@ export class NodeClient extends ClientBase {
     const dialOptions: DialOptions = { apiKey, authToken, connectTimeoutMs, program, tls }
     const shared = {
       send: (text: string) => this.#sendQuietly(text),
-      safely: (what: string, callback: () => unknown) => this.#safely(what, callback),
+      callbacks: this.#callbacks,
     }
     const link: SubscriptionLink = {
       ...shared,
@@ -181,6 +171,11 @@ export class NodeClient extends ClientBase {
       log: this.#log,
       ask: (...request) => this.#ask(...request),
     })
+    const calls: CallLink = {
+      ask: (u, text, kind, timeoutMs, signal) => this.#ask(u, text, kind, timeoutMs, signal),
+      isDisconnected: () => this.#state === 'disconnected',
+    }
+    this.#calls = new NodeCalls(env, calls, this.#followed, options, this.#timeoutMs)
     this.#reconnector = new Reconnector(
       { env, dial: (signal) => dial(options.url, { ...dialOptions, signal }) },
       {
@@ -278,26 +273,7 @@ export class NodeClient extends ClientBase {
 
   #become(state: ClientState, cause?: Error): void {
     this.#state = state
-    this.#safely('onState', () => this.#options.onState?.(state, cause))
-  }
-
-  /** Runs a callback of the owner: what it throws is logged, and the client goes on. */
-  #safely(what: string, callback: () => unknown): void {
-    try {
-      this.#watch(what, callback())
-    } catch (error) {
-      this.#callbackFailed(what, error)
-    }
-  }
-
-  /** A callback may be asynchronous. It is not awaited, so its rejection must end here and not the process. */
-  #watch(what: string, outcome: unknown): void {
-    if (isThenable(outcome))
-      outcome.then(undefined, (error: unknown) => this.#callbackFailed(what, error))
-  }
-
-  #callbackFailed(what: string, error: unknown): void {
-    this.#log.error(`${what} failed`, error)
+    this.#callbacks.run('onState', () => this.#options.onState?.(state, cause))
   }
 
   /** Skips an invalid frame. One line for each connection, since a server that sends one will send more. */
@@ -331,9 +307,9 @@ export class NodeClient extends ClientBase {
     }
     if (typeof frame !== 'object' || frame === null)
       this.#badFrame(`it is ${frame === null ? 'null' : `a ${typeof frame}`}`)
-    else if (frame.role === 'pubsub-notification') this.#notified(frame)
-    else if (frame.role === 'pubsub-notification-batch') this.#notifiedOfBatch(frame)
-    else this.#answered(frame, text)
+    else if (frame.role !== 'pubsub-notification' && frame.role !== 'pubsub-notification-batch')
+      this.#answered(frame, text)
+    else if (!this.#subscriptions.notified(frame)) this.#framesIgnored++
   }
 
   #lost(info: CloseInfo): void {
@@ -542,112 +518,23 @@ export class NodeClient extends ClientBase {
   }
 
   call(fun: string, ...args: unknown[]): Promise<unknown> {
-    return this.#callAs('value', NO_OPTIONS, fun, args)
+    return this.#calls.call('value', NO_OPTIONS, fun, args)
   }
 
   callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    return this.#callAs('value', options, fun, args)
+    return this.#calls.call('value', options, fun, args)
   }
 
   callRaw(options: CallOptions, fun: string, ...args: unknown[]): Promise<RawJson> {
-    return this.#callAs('raw', options, fun, args)
+    return this.#calls.call('raw', options, fun, args)
   }
 
   callTraced(options: CallOptions, fun: string, ...args: unknown[]): Promise<TracedCall> {
-    const context = freshContext(this.#env.random)
-    const { url } = this.#options
-    const { traceId } = context
-    return tracedCall(this.#env.clock, { fun, traceId, url }, () =>
-      this.#send('traced', options, fun, args, context),
-    )
+    return this.#calls.callTraced(options, fun, args)
   }
 
-  #callAs<T>(kind: Kind, options: CallOptions, fun: string, args: readonly unknown[]): Promise<T> {
-    const { tracer } = this.#options
-    if (tracer === undefined) return this.#send(kind, options, fun, args, undefined)
-    const span = clientSpan(tracer, 'call', fun)
-    return endedWith(span, this.#send(kind, options, fun, args, span?.context))
-  }
-
-  #send<T>(
-    kind: Kind,
-    options: CallOptions,
-    fun: string,
-    args: readonly unknown[],
-    trace: TraceContext | undefined,
-  ): Promise<T> {
-    const u = this.#env.random.ulid()
-    let text: string
-    try {
-      checkFunctionName(fun)
-      if (options !== NO_OPTIONS) {
-        checkOptions('call', options)
-        if (options.waitFor !== undefined || options.id !== undefined)
-          return this.#follow(kind, options, fun, args, trace)
-      }
-      text = encodeCall(u, fun, args, options, trace)
-    } catch (error) {
-      return Promise.reject(error)
-    }
-    return this.#ask(u, text, kind, options.timeoutMs ?? this.#timeoutMs, options.signal)
-  }
-
-  callFollowed(
-    options: CallOptions,
-    fun: string,
-    args: readonly unknown[],
-    receiver: PartReceiver,
-  ): Promise<unknown> {
-    const span = clientSpan(this.#options.tracer, 'call', fun)
-    return endedWith(span, this.#follow('value', options, fun, args, span?.context, receiver))
-  }
-
-  async #follow<T>(
-    kind: Kind,
-    options: CallOptions,
-    fun: string,
-    args: readonly unknown[],
-    trace: TraceContext | undefined,
-    receiver?: PartReceiver,
-  ): Promise<T> {
-    const u = this.#env.random.ulid()
-    const { id, signal, timeoutMs = this.#timeoutMs, waitFor } = options
-    const plain = encodeCall(u, fun, args, options, trace)
-    const { partsAhead } = receiver ?? {}
-    const request = { u, kind, signal, receiver }
-    if (waitFor === undefined) {
-      const text = followedFrame(plain, { id, timeoutMs, partsAhead, waits: [] })
-      return this.#followed.run({ ...request, text, timeoutMs, plainText: plain })
-    }
-    return this.#outlastStops(timeoutMs, signal, (leftMs, waitedSeconds) => {
-      const waits = [{ waitFor: waitingSince(waitFor, waitedSeconds) }]
-      const text = followedFrame(plain, { id, timeoutMs: leftMs, partsAhead, waits })
-      return this.#followed.run<T>({ ...request, text, timeoutMs: leftMs, plainText: undefined })
-    })
-  }
-
-  /** Sends a call that waits again when its node has stopped before anything ran. A cluster client does that at another node. */
-  async #outlastStops<T>(
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-    send: (leftMs: number, waitedSeconds: number) => Promise<T>,
-  ): Promise<T> {
-    const { clock } = this.#env
-    const startedMs = clock.monotonic()
-    for (let failures = 0; ; ) {
-      const waitedMs = clock.monotonic() - startedMs
-      try {
-        return await send(Math.max(1, timeoutMs - waitedMs), waitedMs / 1000)
-      } catch (error) {
-        const hasStopped = error instanceof OverloadedError && error.isStopping
-        const isOver = clock.monotonic() - startedMs >= timeoutMs
-        if (!hasStopped || isOver || this.#options.reconnect === false) throw error
-        await backOff(this.#env, ++failures, signal)
-        // The request says how far back its topics count: it must not wait for the connection after that.
-        while (this.#state === 'disconnected' && clock.monotonic() - startedMs < timeoutMs)
-          await backOff(this.#env, 1, signal)
-      }
-    }
+  callFollowed(...call: Parameters<NodeCalls['callFollowed']>): Promise<unknown> {
+    return this.#calls.callFollowed(...call)
   }
 
   askCache<T>(
@@ -669,57 +556,11 @@ export class NodeClient extends ClientBase {
     cmds: readonly CommandInit[],
     options: RequestOptions = {},
   ): Promise<Readonly<Record<string, unknown>>> {
-    return this.#requestAs('results', cmds, options)
+    return this.#calls.request('results', cmds, options)
   }
 
   requestFull(cmds: readonly CommandInit[], options: RequestOptions = {}): Promise<Response> {
-    return this.#requestAs('full', cmds, options)
-  }
-
-  #requestAs<T>(kind: Kind, cmds: readonly CommandInit[], options: RequestOptions): Promise<T> {
-    try {
-      checkCommands(cmds)
-      checkOptions('request', options)
-    } catch (error) {
-      return Promise.reject(error)
-    }
-    const span = clientSpan(this.#options.tracer, 'request')
-    return endedWith(span, this.#sendRequest(kind, cmds, options, span?.context))
-  }
-
-  #sendRequest<T>(
-    kind: Kind,
-    cmds: readonly CommandInit[],
-    options: RequestOptions,
-    trace: TraceContext | undefined,
-  ): Promise<T> {
-    const { id, signal, timeoutMs = this.#timeoutMs, ...init } = options
-    const u = this.#env.random.ulid()
-    // The failure of a single command is seen in its result.
-    const raiseRemoteFailures = cmds.length > 1 && this.#options.raiseRemoteFailures !== false
-    let text: string
-    try {
-      text = encodeRpcRequest(
-        u,
-        cmds,
-        raiseRemoteFailures ? { ...init, raiseRemoteFailures } : init,
-        trace,
-      )
-    } catch (error) {
-      return Promise.reject(error)
-    }
-    const waits = cmds.flatMap(({ name: command, waitFor }) =>
-      waitFor === undefined ? [] : { command, waitFor },
-    )
-    if (waits.length === 0 && id === undefined) return this.#ask(u, text, kind, timeoutMs, signal)
-    const followed = {
-      u,
-      text: followedFrame(text, { id, timeoutMs, waits }),
-      kind,
-      timeoutMs,
-      signal,
-    }
-    return this.#followed.run({ ...followed, plainText: waits.length > 0 ? undefined : text })
+    return this.#calls.request('full', cmds, options)
   }
 
   /** @param identity of a message that may have been published before; by default it is a new one */
@@ -738,40 +579,6 @@ export class NodeClient extends ClientBase {
 
   subscriptions(): readonly Subscription[] {
     return this.#subscriptions.list()
-  }
-
-  #notified(frame: ResponseFrame & { subscription_id?: unknown; message?: unknown }): void {
-    const record = this.#subscriptions.find(frame.subscription_id)
-    const { message } = frame
-    if (record === undefined || typeof message !== 'object' || message === null) {
-      this.#framesIgnored++
-      return
-    }
-    this.#messagesReceived++
-    try {
-      const outcome = record.accept(message as Record<string, unknown>)
-      if (outcome !== undefined) this.#watch(subscriberOf(record), outcome)
-    } catch (error) {
-      this.#callbackFailed(subscriberOf(record), error)
-    }
-  }
-
-  #notifiedOfBatch(frame: ResponseFrame & { subscription_id?: unknown; rows?: unknown }): void {
-    const record = this.#subscriptions.find(frame.subscription_id)
-    const { rows } = frame
-    if (record === undefined || !Array.isArray(rows) || !rows.every(Array.isArray)) {
-      this.#framesIgnored++
-      return
-    }
-    for (const message of messagesIn(rows as unknown as Row[])) {
-      this.#messagesReceived++
-      try {
-        const outcome = record.acceptMessage(message)
-        if (outcome !== undefined) this.#watch(subscriberOf(record), outcome)
-      } catch (error) {
-        this.#callbackFailed(subscriberOf(record), error)
-      }
-    }
   }
 
   /** An idle client sends a harmless request: it shows the node that the client is alive, and the answer shows the client that the node is. */
@@ -804,23 +611,9 @@ export class NodeClient extends ClientBase {
       pending: this.#waitingCount,
       subscriptions: this.#subscriptions.size,
       requestsSent: this.#requestsSent,
-      messagesReceived: this.#messagesReceived,
+      messagesReceived: this.#subscriptions.messagesReceived,
       framesIgnored: this.#framesIgnored,
       reconnects: Math.max(0, this.#connects - 1),
     }
   }
-}
-
-/** What came while a call could not wait counts, too. */
-function waitingSince(waitFor: WaitFor, waitedSeconds: number): WaitFor {
-  if (waitedSeconds === 0) return waitFor
-  const later = (target: WaitTarget): WaitTarget =>
-    'topic' in target
-      ? { ...target, backlogSeconds: (target.backlogSeconds ?? 0) + waitedSeconds }
-      : target
-  return Object.fromEntries(Object.entries(waitFor).map(([name, one]) => [name, later(one)]))
-}
-
-function subscriberOf(record: SubscriptionRecord): string {
-  return `subscriber of ${record.patterns.join(', ')}`
 }

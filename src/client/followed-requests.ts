@@ -8,6 +8,7 @@ import { followCancel, followTaken, RpcError } from '../wire/browser.ts'
 import type { ResponseFrame } from './answer.ts'
 import type { StreamOptions } from './api.ts'
 import { WaitUnsupportedError } from './errors.ts'
+import type { OwnerCallbacks } from './owner-callbacks.ts'
 import type { Kind } from './pending-request.ts'
 
 export interface PartReceiver {
@@ -28,8 +29,7 @@ export interface FollowedDeps {
   readonly url: string
   readonly log: LogScope
   ask<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal): Promise<T>
-  /** Runs a callback of the owner: what it throws is logged. */
-  safely(what: string, callback: () => unknown): void
+  readonly callbacks: OwnerCallbacks
   /** Sends a frame that has no answer. */
   send(text: string): void
 }
@@ -51,7 +51,7 @@ const REFUSED = 'Invalid RPC request role: rpc-follow'
 
 export type Followed = ReturnType<typeof createFollowed>
 
-export function createFollowed({ ask, log, safely, send, url }: FollowedDeps) {
+export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps) {
   const receivers = new Map<string, PartReceiver>()
   let isNoted = false
 
@@ -96,7 +96,7 @@ export function createFollowed({ ask, log, safely, send, url }: FollowedDeps) {
       const { parts, progress, request_id: u } = frame as ResponseFrame & Partial<Report>
       const receiver = typeof u === 'string' ? receivers.get(u) : undefined
       if (receiver === undefined || !Array.isArray(parts)) return false
-      if (progress) safely('onProgress', () => receiver.onProgress?.(progress))
+      if (progress) callbacks.run('onProgress', () => receiver.onProgress?.(progress))
       receiver.received(parts, characters, (count) => send(followTaken(u as string, count)))
       return true
     },

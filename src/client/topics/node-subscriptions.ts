@@ -4,11 +4,13 @@
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
-import { encodeUnsubscribe, offeringBatches } from '../../wire/browser.ts'
+import { encodeUnsubscribe, offeringBatches, type Row } from '../../wire/browser.ts'
 import type { Moment } from '../elapsed-time.ts'
 import { isPassing, OperationRefusedError, RequestTimeoutError } from '../errors.ts'
+import type { OwnerCallbacks } from '../owner-callbacks.ts'
 import {
   type Message,
+  messagesIn,
   type Subscription,
   SubscriptionRecord,
   type SubscriptionRequest,
@@ -22,8 +24,15 @@ export interface SubscriptionLink {
   ask(u: string, text: string, kind: 'ack' | 'upkeep'): Promise<boolean>
   /** Sends a frame whose answer does not matter. */
   send(text: string): void
-  /** Runs a callback of the owner, and logs what it throws. */
-  safely(what: string, callback: () => unknown): void
+  readonly callbacks: OwnerCallbacks
+}
+
+/** As it was parsed: nothing of it is checked yet. */
+interface NotificationFrame {
+  readonly role?: unknown
+  readonly subscription_id?: unknown
+  readonly message?: unknown
+  readonly rows?: unknown
 }
 
 export class NodeSubscriptions {
@@ -34,6 +43,7 @@ export class NodeSubscriptions {
   readonly #subscriber: string
   /** By their ids on the present connection. */
   readonly #records = new Map<string, SubscriptionRecord>()
+  #messagesReceived = 0
 
   constructor(env: Env, link: SubscriptionLink, subscriber: string) {
     this.#env = env
@@ -46,9 +56,35 @@ export class NodeSubscriptions {
     return this.#records.size
   }
 
-  /** The subscription with this id on the present connection. */
-  find(id: unknown): SubscriptionRecord | undefined {
-    return typeof id === 'string' ? this.#records.get(id) : undefined
+  get messagesReceived(): number {
+    return this.#messagesReceived
+  }
+
+  /** Passes the messages of a notification, or of a batch of them, to their subscriber. False: the frame is invalid, or its subscription is gone. */
+  notified({ message, role, rows, subscription_id: id }: NotificationFrame): boolean {
+    const record = typeof id === 'string' ? this.#records.get(id) : undefined
+    if (record === undefined) return false
+    if (role === 'pubsub-notification') {
+      if (typeof message !== 'object' || message === null) return false
+      this.#deliver(record, record.accept, message as Record<string, unknown>)
+      return true
+    }
+    if (!Array.isArray(rows) || !rows.every(Array.isArray)) return false
+    for (const one of messagesIn(rows as unknown as Row[]))
+      this.#deliver(record, record.acceptMessage, one)
+    return true
+  }
+
+  /** @param accept a method of the record */
+  #deliver<M>(record: SubscriptionRecord, accept: (message: M) => unknown, message: M): void {
+    const { callbacks } = this.#link
+    this.#messagesReceived++
+    try {
+      const outcome = accept.call(record, message)
+      if (outcome !== undefined) callbacks.watch(subscriberOf(record), outcome)
+    } catch (error) {
+      callbacks.failed(subscriberOf(record), error)
+    }
   }
 
   /** The active subscriptions. */
@@ -146,7 +182,7 @@ export class NodeSubscriptions {
 
   /** Ends a subscription that its owner wanted to keep. If the node never accepted it, its promise rejects instead. */
   #end(record: SubscriptionRecord, cause: Error): void {
-    this.#link.safely('onLost', () => record.end(record.acknowledged ? cause : undefined))
+    this.#link.callbacks.run('onLost', () => record.end(record.acknowledged ? cause : undefined))
   }
 
   async #unsubscribe(record: SubscriptionRecord): Promise<void> {
@@ -173,4 +209,8 @@ export class NodeSubscriptions {
       unsubscribe: () => this.#unsubscribe(record),
     }
   }
+}
+
+function subscriberOf(record: SubscriptionRecord): string {
+  return `subscriber of ${record.patterns.join(', ')}`
 }

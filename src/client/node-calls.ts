@@ -1,0 +1,200 @@
+/** The calls of a client to its node: checks their options, and makes their frames. The client sends them and waits for the answers. */
+import { backOff, type Env, type TraceContext } from '../base/index.ts'
+import {
+  type CommandInit,
+  encodeRpcRequest,
+  followedFrame,
+  type WaitFor,
+  type WaitTarget,
+} from '../wire/browser.ts'
+import type { CallOptions, ClientOptions, RequestOptions } from './api.ts'
+import { encodeCall, NO_TARGET } from './call-frame.ts'
+import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
+import { OverloadedError } from './errors.ts'
+import type { Followed, PartReceiver } from './followed-requests.ts'
+import type { Kind } from './pending-request.ts'
+import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from './traced-call.ts'
+
+/** The connection of the client to its node. */
+export interface CallLink {
+  /** Sends a frame as soon as there is a connection, and settles with what `kind` makes of its answer. */
+  ask<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal): Promise<T>
+  isDisconnected(): boolean
+}
+
+export class NodeCalls {
+  readonly #env: Env
+  readonly #link: CallLink
+  readonly #followed: Followed
+  readonly #options: ClientOptions
+  /** Of calls that have none of their own. */
+  readonly #timeoutMs: number
+
+  constructor(
+    env: Env,
+    link: CallLink,
+    followed: Followed,
+    options: ClientOptions,
+    timeoutMs: number,
+  ) {
+    this.#env = env
+    this.#link = link
+    this.#followed = followed
+    this.#options = options
+    this.#timeoutMs = timeoutMs
+  }
+
+  callTraced(options: CallOptions, fun: string, args: readonly unknown[]): Promise<TracedCall> {
+    const context = freshContext(this.#env.random)
+    const { url } = this.#options
+    const { traceId } = context
+    return tracedCall(this.#env.clock, { fun, traceId, url }, () =>
+      this.#send('traced', options, fun, args, context),
+    )
+  }
+
+  call<T>(kind: Kind, options: CallOptions, fun: string, args: readonly unknown[]): Promise<T> {
+    const { tracer } = this.#options
+    if (tracer === undefined) return this.#send(kind, options, fun, args, undefined)
+    const span = clientSpan(tracer, 'call', fun)
+    return endedWith(span, this.#send(kind, options, fun, args, span?.context))
+  }
+
+  #send<T>(
+    kind: Kind,
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+    trace: TraceContext | undefined,
+  ): Promise<T> {
+    const u = this.#env.random.ulid()
+    let text: string
+    try {
+      checkFunctionName(fun)
+      if (options !== NO_TARGET) {
+        checkOptions('call', options)
+        if (options.waitFor !== undefined || options.id !== undefined)
+          return this.#follow(kind, options, fun, args, trace)
+      }
+      text = encodeCall(u, fun, args, options, trace)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    return this.#link.ask(u, text, kind, options.timeoutMs ?? this.#timeoutMs, options.signal)
+  }
+
+  callFollowed(
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+    receiver: PartReceiver,
+  ): Promise<unknown> {
+    const span = clientSpan(this.#options.tracer, 'call', fun)
+    return endedWith(span, this.#follow('value', options, fun, args, span?.context, receiver))
+  }
+
+  async #follow<T>(
+    kind: Kind,
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+    trace: TraceContext | undefined,
+    receiver?: PartReceiver,
+  ): Promise<T> {
+    const u = this.#env.random.ulid()
+    const { id, signal, timeoutMs = this.#timeoutMs, waitFor } = options
+    const plain = encodeCall(u, fun, args, options, trace)
+    const { partsAhead } = receiver ?? {}
+    const request = { u, kind, signal, receiver }
+    if (waitFor === undefined) {
+      const text = followedFrame(plain, { id, timeoutMs, partsAhead, waits: [] })
+      return this.#followed.run({ ...request, text, timeoutMs, plainText: plain })
+    }
+    return this.#outlastStops(timeoutMs, signal, (leftMs, waitedSeconds) => {
+      const waits = [{ waitFor: waitingSince(waitFor, waitedSeconds) }]
+      const text = followedFrame(plain, { id, timeoutMs: leftMs, partsAhead, waits })
+      return this.#followed.run<T>({ ...request, text, timeoutMs: leftMs, plainText: undefined })
+    })
+  }
+
+  /** Sends a call that waits again when its node has stopped before anything ran. A cluster client does that at another node. */
+  async #outlastStops<T>(
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    send: (leftMs: number, waitedSeconds: number) => Promise<T>,
+  ): Promise<T> {
+    const { clock } = this.#env
+    const startedMs = clock.monotonic()
+    for (let failures = 0; ; ) {
+      const waitedMs = clock.monotonic() - startedMs
+      try {
+        return await send(Math.max(1, timeoutMs - waitedMs), waitedMs / 1000)
+      } catch (error) {
+        const hasStopped = error instanceof OverloadedError && error.isStopping
+        const isOver = clock.monotonic() - startedMs >= timeoutMs
+        if (!hasStopped || isOver || this.#options.reconnect === false) throw error
+        await backOff(this.#env, ++failures, signal)
+        // The request says how far back its topics count: it must not wait for the connection after that.
+        while (this.#link.isDisconnected() && clock.monotonic() - startedMs < timeoutMs)
+          await backOff(this.#env, 1, signal)
+      }
+    }
+  }
+
+  request<T>(kind: Kind, cmds: readonly CommandInit[], options: RequestOptions): Promise<T> {
+    try {
+      checkCommands(cmds)
+      checkOptions('request', options)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    const span = clientSpan(this.#options.tracer, 'request')
+    return endedWith(span, this.#sendRequest(kind, cmds, options, span?.context))
+  }
+
+  #sendRequest<T>(
+    kind: Kind,
+    cmds: readonly CommandInit[],
+    options: RequestOptions,
+    trace: TraceContext | undefined,
+  ): Promise<T> {
+    const { id, signal, timeoutMs = this.#timeoutMs, ...init } = options
+    const u = this.#env.random.ulid()
+    // The failure of a single command is seen in its result.
+    const raiseRemoteFailures = cmds.length > 1 && this.#options.raiseRemoteFailures !== false
+    let text: string
+    try {
+      text = encodeRpcRequest(
+        u,
+        cmds,
+        raiseRemoteFailures ? { ...init, raiseRemoteFailures } : init,
+        trace,
+      )
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    const waits = cmds.flatMap(({ name: command, waitFor }) =>
+      waitFor === undefined ? [] : { command, waitFor },
+    )
+    if (waits.length === 0 && id === undefined)
+      return this.#link.ask(u, text, kind, timeoutMs, signal)
+    const followed = {
+      u,
+      text: followedFrame(text, { id, timeoutMs, waits }),
+      kind,
+      timeoutMs,
+      signal,
+    }
+    return this.#followed.run({ ...followed, plainText: waits.length > 0 ? undefined : text })
+  }
+}
+
+/** What came while a call could not wait counts, too. */
+function waitingSince(waitFor: WaitFor, waitedSeconds: number): WaitFor {
+  if (waitedSeconds === 0) return waitFor
+  const later = (target: WaitTarget): WaitTarget =>
+    'topic' in target
+      ? { ...target, backlogSeconds: (target.backlogSeconds ?? 0) + waitedSeconds }
+      : target
+  return Object.fromEntries(Object.entries(waitFor).map(([name, one]) => [name, later(one)]))
+}
