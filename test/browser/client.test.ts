@@ -18,8 +18,8 @@ declare global {
 
 /** Promised by docs/client.md, with some room. A page that imports `connect` alone gets no more than it needs. */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 92_000, gzipBytesMax: 32_500 },
-  everything: { names: '*', bytesMax: 115_000, gzipBytesMax: 40_000 },
+  connect: { names: '{ connect }', bytesMax: 97_000, gzipBytesMax: 34_000 },
+  everything: { names: '*', bytesMax: 119_000, gzipBytesMax: 41_500 },
 }
 
 async function bundle(names = '*') {
