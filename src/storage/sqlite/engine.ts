@@ -1,7 +1,7 @@
 /** The stores in one SQLite file, as the thread sees them that has the file open. Each group of calls is one transaction. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { answerOf, type Call } from '../calls.ts'
+import { addedBytes, answerOf, type Call } from '../calls.ts'
 import { networkOf } from '../disk-space.ts'
 import { isNothingToReplace, StorageError } from '../errors.ts'
 import type { NewMessage, QueueChange } from '../queue-store.ts'
@@ -17,6 +17,7 @@ import { hasNotedDamage, noteDamage, repairDatabase, repairedText } from './repa
 import { placeRestored, restoredCopy } from './restored.ts'
 import { createSizeLimit } from './size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from './sqlite-error.ts'
+import { syncLog, WriteBack } from './write-back.ts'
 
 export interface SqliteOptions {
   readonly directory: string
@@ -93,7 +94,7 @@ function isLight([, method, , changes]: Call): boolean {
 export function openEngine(options: SqliteOptions) {
   const { synchronous, writeAheadLog } = options
   const { close, path, remarks, tables, undo } = openFile(options)
-  const { begin, commit, db, limit, queues, stores } = tables
+  const { begin, commit, db, limit, queues, stores, writeBack } = tables
   const isWaiting = synchronous === 'FULL' || synchronous === 'EXTRA'
 
   /** All of it or nothing. */
@@ -156,7 +157,9 @@ export function openEngine(options: SqliteOptions) {
     if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
     try {
       limit.refresh()
-      return transact(() => answersOf(calls))
+      const answers = transact(() => answersOf(calls))
+      writeBack?.committed(calls.reduce((sum, call) => sum + addedBytes(call), 0))
+      return answers
     } catch (error) {
       if (calls.length > 1) return apart(calls)
       if (primaryCode(error) === CORRUPT) noteDamage(path)
@@ -251,14 +254,16 @@ function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) 
     bringUpToDate(db, path)
     const journal = writeAheadLog ? 'WAL' : 'DELETE'
     db.exec(`PRAGMA journal_mode = ${journal}; PRAGMA synchronous = ${synchronous}`)
+    const writesBack = writeAheadLog && synchronous === 'NORMAL'
     readIndexes(db)
     const queues = new SqliteQueueTables(db, (step) => undo.push(step))
     const stores: Stores = { keys: createKeyValueTable(db), logs: createLogTable(db), queues }
     return {
       db,
-      limit: createSizeLimit(db, path, bytesMax),
+      limit: createSizeLimit(db, path, bytesMax, writesBack),
       queues,
       stores,
+      writeBack: writesBack ? new WriteBack(() => syncLog(path)) : undefined,
       begin: db.prepare('BEGIN IMMEDIATE'),
       commit: db.prepare('COMMIT'),
     }

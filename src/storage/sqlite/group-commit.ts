@@ -3,7 +3,7 @@
  * order of magnitude; each is answered when that is committed.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
-import type { Call } from '../calls.ts'
+import { addedBytes, type Call } from '../calls.ts'
 import { errorOf, StorageError, storageClosed } from '../errors.ts'
 import type { Outcome } from '../storage.ts'
 import type { OpenedFile } from './engine.ts'
@@ -232,6 +232,5 @@ function mayWait(asked: Pending['asked']): boolean {
 }
 
 function bytesOf(asked: Pending['asked']): number {
-  if (typeof asked === 'string' || asked[1] !== 'add') return 0
-  return (asked[3] as { readonly body: string }).body.length
+  return typeof asked === 'string' ? 0 : addedBytes(asked)
 }

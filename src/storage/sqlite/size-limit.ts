@@ -6,10 +6,17 @@ import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { diskSpace } from '../disk-space.ts'
 import type { StorageStatus } from '../storage.ts'
+import { checkpointPages } from './write-back.ts'
 
 const INTERVAL_MS = 1_000
 
-export function createSizeLimit(db: DatabaseSync, path: string, bytesMax: number) {
+/** @param writesBack the log is written back between checkpoints, and may be longer while the disk has room */
+export function createSizeLimit(
+  db: DatabaseSync,
+  path: string,
+  bytesMax: number,
+  writesBack: boolean,
+) {
   const folder = dirname(path)
   const pageCount = db.prepare('PRAGMA page_count')
   const freeCount = db.prepare('PRAGMA freelist_count')
@@ -29,6 +36,7 @@ export function createSizeLimit(db: DatabaseSync, path: string, bytesMax: number
     limitBytes = Math.min(bytesMax, bytes() + Math.max(0, disk.freeBytes - disk.keptFreeBytes))
     // It holds for this connection only. A limit below the present size is none: SQLite then stays at that size.
     db.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(limitBytes / pageBytes))}`)
+    if (writesBack) db.exec(`PRAGMA wal_autocheckpoint = ${checkpointPages(disk.freeBytes)}`)
   }
 
   return {
