@@ -15,7 +15,7 @@ export function createSizeLimit(
   db: DatabaseSync,
   path: string,
   bytesMax: number,
-  writesBack: boolean,
+  writesBack = false,
 ) {
   const folder = dirname(path)
   const pageCount = db.prepare('PRAGMA page_count')
