@@ -164,7 +164,7 @@ export class Registry {
   }
 
   /** Ordered by name, id, version. */
-  list(): readonly RegisteredFunction[] {
+  list(): RegisteredFunction[] {
     this.#listed ??= [...this.#byName.values()]
       .flat()
       .sort(
@@ -173,7 +173,7 @@ export class Registry {
           compareCodePoints(a.functionId, b.functionId) ||
           compareVersions(a.version, b.version),
       )
-    return this.#listed
+    return [...this.#listed]
   }
 
   /** @param versions of the function that are registered already. @throws RegistrationError */
