@@ -176,12 +176,10 @@ export function openEngine(options: SqliteOptions) {
     status(): StorageStatus {
       // Others fill the disk, and free it, while nothing is written here.
       limit.refresh()
-      const { synchronous: level } = db.prepare('PRAGMA synchronous').get() as {
-        synchronous: number
-      }
+      const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
       return {
         ...limit.read(),
-        synchronous: LEVELS[level],
+        synchronous: LEVELS[row.synchronous],
         isDamaged: hasNotedDamage(path),
       }
     },
