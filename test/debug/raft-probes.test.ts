@@ -40,7 +40,7 @@ describe('the probe of a Raft group', { concurrent: true }, () => {
         readonly batch_stats: readonly { readonly total_commands: number }[]
       }[]
     }
-    expect(exitCode).toBe(0)
+    expect(exitCode, JSON.stringify(results)).toBe(0)
     expect(config).toMatchObject({ success_threshold: 1 })
     const [result] = results
     expect(result?.success_rate).toBeGreaterThanOrEqual(0.7)

@@ -59,6 +59,8 @@ describe('the numbers a node shows of its cache', () => {
         const first = far().fetch(`shared:${n}`, load)
         await Promise.all([first, cache().fetch(`shared:${n}`, load)])
       }
+      // The peer may have loaded all of them, and then this node has sent nothing yet.
+      await cache().put('shared:own', 1)
     },
     async 'old value'() {
       const fetch = () => cache().fetch('old:1', () => 1, { ttlSeconds: 0.01, staleSeconds: 60 })

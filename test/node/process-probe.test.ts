@@ -1,3 +1,4 @@
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { createProcessProbe } from '../../src/node/process/process-probe.ts'
 
@@ -8,7 +9,12 @@ function block(cpuMs: number): void {
   while (usedMs() < end);
 }
 
-const turn = () => new Promise((resolve) => setTimeout(resolve, 50))
+/** Lets the probe take a sample. On a busy machine a timeout alone may end within the same pass of the timers. */
+async function turn(): Promise<void> {
+  await setTimeout(50)
+  await setImmediate()
+  await setImmediate()
+}
 
 describe('process probe', () => {
   it('sees a busy processor and a late event loop, each time since the reading before', async () => {
@@ -26,7 +32,7 @@ describe('process probe', () => {
     expect(busy.event_loop_p99_ms).toBeGreaterThan(200)
     expect(busy.event_loop_p99_ms).toBeLessThan(busyMs)
     startMs = performance.now()
-    await new Promise((resolve) => setTimeout(resolve, 200))
+    await setTimeout(200)
     const idle = probe.read()
     const idleMs = performance.now() - startMs
     expect(idle.cpu_usage_percent).toBeLessThan(busy.cpu_usage_percent as number)
