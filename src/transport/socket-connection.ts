@@ -95,7 +95,7 @@ export abstract class SocketConnection implements Connection {
     this.writer = new TurnWriter(socket, framing)
     this.#onClosed = init.onClosed
     this.#takesTurns = !init.dialed || init.kind !== 'client'
-    if (this.#takesTurns) socket.prependListener('data', startTurn)
+    if (this.#takesTurns) socket.prependListener('data', startTurnOfChunk)
   }
 
   get isOpen(): boolean {
@@ -368,7 +368,7 @@ export abstract class SocketConnection implements Connection {
   }
 }
 
-/** Of the connection that is being read from. Messages are handled while it is read, so there is never more than one. */
+/** The turn of the connection that is being read from. Messages are handled while it is read, so there is never more than one. */
 const turn = {
   startedMs: 0,
   /** The first message of a turn needs no look at the clock. */
@@ -377,13 +377,18 @@ const turn = {
   mayContinue: false,
 }
 
-/** A TLS record, bytes. After a shorter chunk, the system turns to other sockets. */
+/** After a read of fewer bytes, the system turns to other sockets. */
 const FULL_CHUNK_BYTES = 16 * 1024
 
-function startTurn(chunk?: Buffer): void {
+function startTurn(mayContinue = false): void {
   turn.startedMs = performance.now()
   turn.hasMessages = false
-  turn.mayContinue = chunk !== undefined && chunk.length >= FULL_CHUNK_BYTES
+  turn.mayContinue = mayContinue
+}
+
+/** TLS passes on each record of a read as a chunk, however short. A socket that was paused passes on its buffered chunks in a row. */
+function startTurnOfChunk(this: Socket, chunk: Buffer): void {
+  startTurn(chunk.length >= FULL_CHUNK_BYTES || 'encrypted' in this || this.readableLength > 0)
 }
 
 function endYield(connection: SocketConnection): void {

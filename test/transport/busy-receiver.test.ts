@@ -1,5 +1,7 @@
 /** Connections whose messages take the receiver long: it handles them in turns, and the rest of what was read waits. */
-import { afterEach, describe, expect, it } from 'vitest'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import {
   type Connection,
@@ -7,6 +9,7 @@ import {
   type Listener,
   type ListenOptions,
 } from '../../src/transport/index.ts'
+import { CertificateDirectory, mintCertificate } from './mint-certificate.ts'
 
 const env = createRealEnv({ log: silentLog })
 const network = createSocketNetwork({ env })
@@ -80,4 +83,41 @@ it('a client that sends much work at once is not taken for dead', async () => {
   const { ended, sender } = await startReceiver(5, { pingIntervalMs: 100, pongTimeoutMs: 100 }, 300)
   const sent = sendMany(sender, 300)
   expect(await ended).toEqual(sent)
+})
+
+it('a busy receiver gives way between TLS records that were read at once', async () => {
+  using files = new CertificateDirectory()
+  const tls = files.add('server', mintCertificate({ name: 'server' }))
+  const first = Promise.withResolvers<number>()
+  let nowMs = performance.now()
+  let handled = 0
+  using _ = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  listener = await network.listen({ protocol: 'wss', host: '127.0.0.1', port: 0, tls }, (to) =>
+    to.attach({
+      message() {
+        nowMs += 1
+        if (++handled === 1) setImmediate(() => first.resolve(handled))
+      },
+      malformed: first.reject,
+      close() {},
+    }),
+  )
+  // A proxy holds the records back, and passes them on in one write.
+  const onward = connect(listener.port, '127.0.0.1')
+  const proxy = createServer((socket) => socket.pipe(onward).pipe(socket))
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const accepted = once(proxy, 'connection')
+  const url = `wss://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const sender = await network.dial(url, { tls: { caFile: tls.certFile } })
+  sender.attach({ message() {}, malformed() {}, close() {} })
+  const [inward] = await accepted
+  proxy.close()
+  onTestFinished(() => void inward.destroy())
+  onward.cork()
+  for (let i = 0; i < 5; i++) {
+    sender.send('a')
+    await once(inward, 'data')
+  }
+  onward.uncork()
+  expect(await first.promise).toBe(1)
 })
