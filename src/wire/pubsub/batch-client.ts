@@ -15,9 +15,9 @@ import { type MessageParts, NO_HEADERS_TEXT } from './pubsub-client.ts'
 
 /** A node handles a batch in one go, so this bounds how long other connections wait. */
 export const BATCH_MESSAGES_MAX = 64
-/** Of the rows of a batch. A larger message gains nothing from company, and travels alone. */
+/** Of the rows of a batch. A larger message travels alone. */
 export const BATCH_CHARACTERS_MAX = 32 * 1024
-/** A node whose messages may not have this many bytes agrees to no batches. A character can take six, as an escape. */
+/** Of the frame of a batch: a character can take six bytes, as an escape. A node with a lower limit for messages agrees to no batches. */
 export const BATCH_LIMIT_BYTES = 8 * BATCH_CHARACTERS_MAX
 
 /** A parsed row. Those of a client are checked before they have this type. */

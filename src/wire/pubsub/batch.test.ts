@@ -3,7 +3,12 @@ import { describe, expect, it } from 'vitest'
 import { encodeJson } from '../codec/json.ts'
 import { FrameError } from '../errors.ts'
 import { decodePublishBatch, notificationRows } from './batch.ts'
-import { BATCH_MESSAGES_MAX, encodePublishBatch, encodeRows } from './batch-client.ts'
+import {
+  BATCH_LIMIT_BYTES,
+  BATCH_MESSAGES_MAX,
+  encodePublishBatch,
+  encodeRows,
+} from './batch-client.ts'
 import { decodePublish, type Message } from './pubsub.ts'
 import { encodePublish, type MessageParts } from './pubsub-client.ts'
 
@@ -73,6 +78,7 @@ describe('a batch of publications', () => {
   it.each([
     ['{}', 'rows must be an array'],
     [`[${Array(BATCH_MESSAGES_MAX + 1).fill('["m",0,1,"t","p"]')}]`, 'at most 64 rows'],
+    [`[["m",0,1,"t","${'p'.repeat(BATCH_LIMIT_BYTES)}"],["n",0]]`, 'characters in all'],
     ['[["m",0]]', 'rows.0 must be [message_id'],
     ['[["m",0,1,"t","p"],["n"]]', 'rows.1 must be'],
     ['[["m",0,1,"t","p"],7]', 'rows.1 must be'],

@@ -4,7 +4,12 @@ import { wholeCharacters } from '../codec/carried-text.ts'
 import { encodeJson, quoted, scanObject } from '../codec/json.ts'
 import { FrameError } from '../errors.ts'
 import type { Frame } from '../frame.ts'
-import { BATCH_MESSAGES_MAX, encodeRows, type RefusedRow } from './batch-client.ts'
+import {
+  BATCH_LIMIT_BYTES,
+  BATCH_MESSAGES_MAX,
+  encodeRows,
+  type RefusedRow,
+} from './batch-client.ts'
 import { encodeAck, type Message } from './pubsub.ts'
 import { type MessageParts, NO_HEADERS_TEXT } from './pubsub-client.ts'
 import { RowMessage, RowReader } from './row-reader.ts'
@@ -24,6 +29,9 @@ export function decodePublishBatch({ rows, u }: Frame, given: string): PublishBa
     throw new FrameError('u', `must be a string of at most ${ID_CHARACTERS_MAX} characters`)
   if (!Array.isArray(rows) || rows.length > BATCH_MESSAGES_MAX)
     throw new FrameError('rows', `must be an array of at most ${BATCH_MESSAGES_MAX} rows`)
+  // Each message gets a copy of the topic and the publisher, so a batch can grow to 64 times its size.
+  if (given.length > BATCH_LIMIT_BYTES)
+    throw new FrameError('', `a batch must have at most ${BATCH_LIMIT_BYTES} characters in all`)
   const text = wholeCharacters(given)
   const reader = new RowReader(text, rowsStart(text))
   return { u, messages: rows.map((row, index) => reader.read(row, index)) }
