@@ -24,7 +24,7 @@ export interface RemoteFunction {
   start?(cmd: Command, call: RunningCall, outcome: RemoteOutcome): void
 }
 
-/** Settles a call to another node. */
+/** Settles a call to another node. Unlike with a promise, the caller continues within these methods. */
 export interface RemoteOutcome {
   resolve(value: RawJson): void
   reject(error: Error): void

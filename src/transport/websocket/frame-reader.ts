@@ -13,7 +13,7 @@ export interface MessageSink {
   received(chunk: Buffer, start: number, end: number): void
 }
 
-/** The `Receiver` of the library, with its private state. If a version lacks that state, it gets all bytes. */
+/** The `Receiver` of the library, with its private state. After an update of the library, frame-reader.test.ts shows whether that still fits. */
 export interface LibraryReceiver extends Writable {
   readonly _isServer: boolean
   readonly _state: number
@@ -38,7 +38,7 @@ const WHOLE_TEXT = 0x81
 const WHOLE_BINARY = 0x82
 const MASKED = 0x80
 const LENGTH_16 = 126
-/** The library skips this one. */
+/** The library does not unmask with a key of zeros. */
 const NO_MASK = Buffer.alloc(4)
 
 /** From now on, common frames reach `sink` without the receiver. The receiver must emit its messages synchronously, to keep their order. */

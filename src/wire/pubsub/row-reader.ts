@@ -34,10 +34,11 @@ export class RowReader {
   readonly #text: string
   /** The bracket or comma before the next value. */
   #at: number
-  /** What a row may leave out, undefined before the first; and the pieces of a message that follow from it. */
+  /** The members that a row may leave out; undefined before the first row. */
   #topic: string | undefined
   #timestamp: number | undefined
   #publisher: string | undefined
+  /** The same members as pieces of a message's text. */
   #beforePayload = ''
   #beforeId = ''
   #afterId = ''
