@@ -3,6 +3,7 @@
 export {
   EncodingError,
   encodeJson,
+  encodeValidated,
   float,
   parseJson,
   quoted,

@@ -100,14 +100,28 @@ describe('many publications at once', () => {
     ])
   })
 
-  it('of a program arrive one by one if a payload has no end', async () => {
+  it('do not suffer from one whose raw JSON is invalid', async () => {
     const node = await startNode()
     const client = await busyClient(node)
     const received: unknown[] = []
     await client.subscribe('a', ({ payload }) => received.push(payload))
-    for (const payload of [1, 2, new RawJson('[[['), 3]) node.publish('a', payload)
-    await client.call('echo', 1)
+    const invalid = { line: new RawJson('{"n":}') }
+    node.publish('a', 1)
+    expect(() => node.publish('a', invalid)).toThrow('not valid JSON')
+    const outcomes = await Promise.allSettled(
+      [2, invalid, new RawJson('3')].map((payload) => client.publish('a', payload)),
+    )
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
     expect(received).toEqual([1, 2, 3])
+  })
+
+  it('count as received only until their subscriber unsubscribes', async () => {
+    const client = await busyClient(await startNode())
+    const subscription = await client.subscribe('a', ({ payload }) => {
+      if (payload === 2) void subscription.unsubscribe()
+    })
+    await Promise.all([1, 2, 3, 4].map((n) => client.publish('a', n)))
+    expect(client.stats().messagesReceived).toBe(2)
   })
 
   it('pass a node that takes only small messages', async () => {

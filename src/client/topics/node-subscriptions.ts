@@ -71,7 +71,7 @@ export class NodeSubscriptions {
     }
     if (!Array.isArray(rows) || !rows.every(Array.isArray)) return false
     for (const one of messagesIn(rows as unknown as Row[]))
-      this.#deliver(record, record.acceptMessage, one)
+      if (!record.ended) this.#deliver(record, record.acceptMessage, one)
     return true
   }
 

@@ -10,6 +10,7 @@ import {
   encodeJson,
   encodePublish,
   encodePublishBatch,
+  encodeValidated,
   type MessageParts,
   NO_HEADERS_TEXT,
   offeringBatches,
@@ -64,8 +65,9 @@ class Publication implements MessageParts {
     this.timestamp = identity.timestamp
     this.publisher = identity.publisher
     this.idText = `"${identity.messageId}"`
-    this.payloadText = encodeJson(payload)
-    this.headersText = headers === undefined ? NO_HEADERS_TEXT : encodeJson(presentHeaders(headers))
+    this.payloadText = encodeValidated(encodeJson, payload)
+    this.headersText =
+      headers === undefined ? NO_HEADERS_TEXT : encodeValidated(encodeJson, presentHeaders(headers))
   }
 
   /** About as many as its row has. */

@@ -62,7 +62,7 @@ export class NotificationBatches {
         return
       }
     } catch {
-      // The node's program has published a `RawJson` without an end. Nobody above would catch the error.
+      // Nobody above would catch the error. Sent one by one, a message that causes it is logged and left out alone.
     }
     for (const message of messages) receiver.send(message, subscription, 'live')
   }

@@ -13,6 +13,7 @@ import type { RefusalLedger } from '../../telemetry/index.ts'
 import type { TokenRights } from '../../visibility/index.ts'
 import {
   encodeMessage,
+  encodeValidated,
   errorLine,
   FrameError,
   type Message,
@@ -117,8 +118,8 @@ export class Publications {
     const { clock } = env
     const startedMs = clock.monotonic()
     const headers = { event: 'rpc.intermediate_result' }
-    const message = this.#encoded(topic, new RawJson(payloadText), messageId, headers)
     try {
+      const message = this.#encoded(topic, new RawJson(payloadText), messageId, headers)
       this.publish(message, caller, (deliveries) =>
         meters?.publishedByRequest(requestId, topic, deliveries, clock.monotonic() - startedMs),
       )
@@ -138,7 +139,7 @@ export class Publications {
     const { env, settings } = this.#deps
     const timestamp = env.clock.wall()
     const publisher = settings.name
-    const text = encodeMessage({
+    const text = encodeValidated(encodeMessage, {
       topic,
       payload,
       timestamp,

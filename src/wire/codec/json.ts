@@ -41,6 +41,7 @@ const ELEMENTS_MAX = 50_000_000
  */
 const LONG_TEXT_CHARACTERS = 500
 
+/** An encoding has met a {@link RawJson}. */
 let rawSeen = false
 /** Characters of the texts that {@link isPlain} has met, less {@link LONG_TEXT_CHARACTERS} for each member. */
 let textSurplus = 0
@@ -107,8 +108,9 @@ export function encodeJson(value: unknown): string {
       return 'null'
     case 'object':
       if (value === null) return 'null'
-      if (value instanceof RawJson) return value.text
-      break
+      if (!(value instanceof RawJson)) break
+      rawSeen = true
+      return value.text
     default:
       return encodeCarefully(value, 0)
   }
@@ -116,11 +118,28 @@ export function encodeJson(value: unknown): string {
 }
 
 /**
- * JSON text of an object whose members are values of their own: each may nest as deep as {@link encodeJson} allows. All of it is printed in one
+ * JSON text of an object whose members are values of their own: each may nest as deep as {@link encodeJson} allows. Most are printed in one
  * pass. A text that is joined from pieces would be copied once more when it is first read.
  */
 export function encodeMembers(members: Readonly<Record<string, unknown>>): string {
   return encodeAt(members, -1)
+}
+
+/**
+ * Encodes a value of a program that may share its frame with others: one invalid {@link RawJson} would make all of them unreadable.
+ * @param encode a function of this file, or one that ends with a call of it
+ * @throws EncodingError
+ */
+export function encodeValidated<T>(encode: (value: T) => string, value: T): string {
+  rawSeen = false
+  const text = encode(value)
+  if (!rawSeen) return text
+  try {
+    JSON.parse(text)
+  } catch (cause) {
+    throw new EncodingError('The text of a RawJson is not valid JSON', { cause })
+  }
+  return text
 }
 
 function encodeAt(value: object, depth: number): string {
