@@ -30,6 +30,8 @@ describe('the probe of a Raft group', { concurrent: true }, () => {
     const { exitCode, report } = await useTool(raftLoadProbe, {
       clusterSizes: '3',
       successThreshold: 1.1,
+      // After a stall all members campaign at once, and the next election begins ten seconds later.
+      simulateXdist: true,
       postLoadReplicationWaitSeconds: 1,
     })
     const { config, results } = report as {
