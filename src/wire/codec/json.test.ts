@@ -114,6 +114,16 @@ describe('encodeJson', () => {
     )
   })
 
+  it('prints a value the same beside a long text as beside a short one', () => {
+    const { rawJSON: rawJson } = JSON as unknown as { rawJSON(text: string): unknown }
+    let deepest: unknown = 1
+    for (let i = 0; i < JSON_DEPTH_MAX; i++) deepest = [deepest]
+    const withToJson = Object.assign([1], { toJSON: () => 'list' })
+    const long = 'x'.repeat(200_000)
+    for (const value of [rawJson('1.0'), deepest, new Array(2), withToJson, -0, Number.NaN])
+      expect(encodeJson([value, long]).replace(long, '')).toBe(encodeJson([value, '']))
+  })
+
   it('carries any nested text untouched, wherever it stands', () => {
     fc.assert(
       fc.property(jsonText, (text) => {

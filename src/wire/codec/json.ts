@@ -227,11 +227,8 @@ function isPlainMember(member: unknown, depth: number): boolean {
   }
 }
 
+/** Prints member by member. For a value that {@link isPlain}, the text is that of `JSON.stringify`. */
 function encodeCarefully(value: unknown, depth: number): string {
-  if (depth > JSON_DEPTH_MAX)
-    throw new EncodingError(
-      `Nesting deeper than ${JSON_DEPTH_MAX} levels (or a cycle) is not JSON serializable`,
-    )
   switch (typeof value) {
     case 'bigint':
       if (!fits64Bits(value)) throw new EncodingError(`Integer exceeds 64-bit range: ${value}`)
@@ -257,8 +254,16 @@ function countDeep(): void {
   }
 }
 
+/** Recognises what `JSON.rawJSON` makes. Not every browser has the two. */
+const { isRawJSON: isNativeRaw } = JSON as { isRawJSON?: (value: unknown) => boolean }
+
 function encodeObject(value: object, depth: number): string {
+  if (depth > JSON_DEPTH_MAX)
+    throw new EncodingError(
+      `Nesting deeper than ${JSON_DEPTH_MAX} levels (or a cycle) is not JSON serializable`,
+    )
   if (depth > DEEP) countDeep()
+  if (isNativeRaw?.(value) === true) return JSON.stringify(value)
   if (typeof (value as { toJSON?: unknown }).toJSON === 'function') {
     return encodeCarefully((value as { toJSON(): unknown }).toJSON(), depth + 1)
   }
