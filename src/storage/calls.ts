@@ -1,5 +1,5 @@
 /** Calls of stores as values, so that they can wait, travel to another thread and share a transaction. */
-import type { Added, NewMessage } from './queue-store.ts'
+import type { Added } from './queue-store.ts'
 import type { Outcome, Promised, PromisedQueues, Stores } from './storage.ts'
 
 export type Call = readonly [store: keyof Stores, method: string, ...args: readonly unknown[]]
@@ -68,11 +68,6 @@ function storesOver(call: (call: Call) => unknown): object {
     ),
   ])
   return Object.fromEntries(stores)
-}
-
-/** The length of the message that a call adds; 0 for other calls. */
-export function addedBytes([, method, , message]: Call): number {
-  return method === 'add' ? (message as NewMessage).body.length : 0
 }
 
 /** Does what a call says. */

@@ -1,7 +1,7 @@
 /** The stores in one SQLite file, as the thread sees them that has the file open. Each group of calls is one transaction. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { addedBytes, answerOf, type Call } from '../calls.ts'
+import { answerOf, type Call } from '../calls.ts'
 import { networkOf } from '../disk-space.ts'
 import { isNothingToReplace, StorageError } from '../errors.ts'
 import type { NewMessage, QueueChange } from '../queue-store.ts'
@@ -158,7 +158,7 @@ export function openEngine(options: SqliteOptions) {
     try {
       limit.refresh()
       const answers = transact(() => answersOf(calls))
-      writeBack?.committed(calls.reduce((sum, call) => sum + addedBytes(call), 0))
+      writeBack?.committed(calls)
       return answers
     } catch (error) {
       if (calls.length > 1) return apart(calls)

@@ -1,5 +1,5 @@
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import type { Call } from '../calls.ts'
 import { GroupCommit } from './group-commit.ts'
 import { type Packed, packAnswers, unpackCalls } from './packing.ts'
@@ -36,25 +36,51 @@ describe('calls to the thread with the file', () => {
   })
 
   it('that carry much text go to the thread as soon as it is free, within the turn', async () => {
-    const { port1, port2 } = new MessageChannel()
-    const group = new GroupCommit(port1, new Int32Array(new SharedArrayBuffer(4)))
-    port2.postMessage(packAnswers([{ value: { path: 'path', remarks: [] } }]))
-    await group.opened
-    const message = { body: 'x'.repeat(40_000), rank: 0, sentMs: 1, dueMs: null, keep: true }
-    const add = () => group.ask(['queues', 'add', 'jobs', message])
-    const posted = () => unpackCalls(receiveMessageOnPort(port2)?.message ?? []).length
+    const { add, port, posted } = await withLongMessages()
 
     const first = add()
-    expect(posted()).toBe(0)
+    expect(await posted()).toBe(0)
     const second = add()
-    expect(posted()).toBe(2)
+    expect(await posted()).toBe(2)
     void add()
     void add()
-    expect(posted()).toBe(0)
-    port2.postMessage(packAnswers([{ value: 1 }, { value: 2 }]))
+    expect(await posted()).toBe(0)
+    port.postMessage(packAnswers([{ value: 1 }, { value: 2 }]))
     void add()
-    expect(posted()).toBe(3)
+    expect(await posted()).toBe(3)
     expect(await Promise.all([first, second])).toEqual([1, 2])
-    port1.close()
+  })
+
+  it('share a transaction with all others of their callback and its promises, however long they are', async () => {
+    const { add, group, posted } = await withLongMessages()
+    const note = () => void group.ask(['keys', 'put', 'notes', 'key', '', null])
+
+    void add()
+    void add()
+    note()
+    void Promise.resolve().then(note).then(note)
+
+    expect(await posted()).toBe(5)
   })
 })
+
+/** Two of its messages are worth a transaction. */
+async function withLongMessages() {
+  const { port1, port2: port } = new MessageChannel()
+  onTestFinished(() => port1.close())
+  const group = new GroupCommit(port1, new Int32Array(new SharedArrayBuffer(4)))
+  port.postMessage(packAnswers([{ value: { path: 'path', remarks: [] } }]))
+  await group.opened
+  const message = { body: 'x'.repeat(40_000), rank: 0, sentMs: 1, dueMs: null, keep: true }
+  return {
+    group,
+    port,
+    add: () => group.ask(['queues', 'add', 'jobs', message]),
+    /** Calls in the next group that is posted before the event loop goes on. */
+    async posted(): Promise<number> {
+      await Promise.resolve()
+      await new Promise((resolve) => process.nextTick(resolve))
+      return unpackCalls(receiveMessageOnPort(port)?.message ?? []).length
+    },
+  }
+}

@@ -1,9 +1,11 @@
 /**
  * Calls on their way to the thread that has the file. Those that gather while a transaction runs share the next one, which makes them faster by an
  * order of magnitude; each is answered when that is committed.
+ *
+ * Callers rely on this: the calls of one callback and of its microtasks share a transaction, unless one of them blocks or fails.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
-import { addedBytes, type Call } from '../calls.ts'
+import type { Call } from '../calls.ts'
 import { errorOf, StorageError, storageClosed } from '../errors.ts'
 import type { Outcome } from '../storage.ts'
 import type { OpenedFile } from './engine.ts'
@@ -35,6 +37,8 @@ export class GroupCommit {
   #waitingBytes = 0
   #running: readonly Pending[] | undefined
   #isScheduled = false
+  /** Set while long messages wait for the end of the present callback. */
+  #isScheduledWithinTurn = false
   /** Somebody waits for one of them. */
   #isUrgent = false
   /** Set while calls wait that may; the next group takes them along. */
@@ -123,7 +127,7 @@ export class GroupCommit {
 
   /** After the turn, so that all connections that had something to say share the transaction. */
   #schedule(): void {
-    if (this.#waitingBytes >= GROUP_BYTES) this.#postWithinTurn()
+    if (this.#waitingBytes >= GROUP_BYTES) this.#scheduleWithinTurn()
     if (this.#isScheduled || this.#running !== undefined || this.#waiting.length === 0) return
     if (this.#isUrgent) {
       this.#isScheduled = true
@@ -132,7 +136,15 @@ export class GroupCommit {
   }
 
   /** A turn that reads many long messages takes milliseconds. The thread stores the first ones meanwhile. */
+  #scheduleWithinTurn(): void {
+    if (this.#isScheduledWithinTurn) return
+    this.#isScheduledWithinTurn = true
+    // A tick that a microtask asks for runs after all microtasks, which may add calls to the transaction.
+    queueMicrotask(() => process.nextTick(() => this.#postWithinTurn()))
+  }
+
   #postWithinTurn(): void {
+    this.#isScheduledWithinTurn = false
     const answers = this.#receiveNow()
     if (answers === undefined) this.#postNext()
     else this.#receive(answers)
@@ -232,5 +244,6 @@ function mayWait(asked: Pending['asked']): boolean {
 }
 
 function bytesOf(asked: Pending['asked']): number {
-  return typeof asked === 'string' ? 0 : addedBytes(asked)
+  if (typeof asked === 'string' || asked[1] !== 'add') return 0
+  return (asked[3] as { readonly body: string }).body.length
 }

@@ -36,7 +36,7 @@ export function createSizeLimit(
     limitBytes = Math.min(bytesMax, bytes() + Math.max(0, disk.freeBytes - disk.keptFreeBytes))
     // It holds for this connection only. A limit below the present size is none: SQLite then stays at that size.
     db.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(limitBytes / pageBytes))}`)
-    if (writesBack) db.exec(`PRAGMA wal_autocheckpoint = ${checkpointPages(disk.freeBytes)}`)
+    if (writesBack) db.exec(`PRAGMA wal_autocheckpoint = ${checkpointPages(disk)}`)
   }
 
   return {

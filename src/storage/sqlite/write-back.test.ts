@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { macroTurn } from '../../base/index.ts'
+import type { Call } from '../calls.ts'
 import { checkpointPages, WriteBack } from './write-back.ts'
 
 const MB = 2 ** 20
+
+const put = (bytes: number): Call[] => [['keys', 'put', 'cache', 'key', 'x'.repeat(bytes), null]]
 
 function slowDisk() {
   const syncs: PromiseWithResolvers<void>[] = []
@@ -15,12 +18,12 @@ function slowDisk() {
 }
 
 describe('the write-ahead log at NORMAL', () => {
-  it('goes to the disk after 2 MB of messages, one write-back at a time, also after one has failed', async () => {
+  it('goes to the disk after 2 MB, one write-back at a time, also after one has failed', async () => {
     const { syncs, writeBack } = slowDisk()
-    writeBack.committed(MB)
+    writeBack.committed(put(MB))
     expect(syncs).toHaveLength(0)
-    writeBack.committed(MB)
-    writeBack.committed(5 * MB)
+    writeBack.committed(put(MB))
+    writeBack.committed(put(5 * MB))
     expect(syncs).toHaveLength(1)
     syncs[0]?.reject(new Error('EIO'))
     await macroTurn()
@@ -30,13 +33,28 @@ describe('the write-ahead log at NORMAL', () => {
     expect(syncs).toHaveLength(2)
   })
 
-  it('is longer than by default only while the disk has room', () => {
-    expect([10 * MB, 64 * MB].map(checkpointPages)).toEqual([1_000, 4_000])
+  it('counts the texts of every store', () => {
+    const text = 'x'.repeat(2 * MB)
+    const calls: Call[] = [
+      ['queues', 'add', 'jobs', { body: text }],
+      ['queues', 'change', 'jobs', [['bury', 1, text]]],
+      ['logs', 'write', 'backlog', { entries: [text] }],
+    ]
+    for (const call of calls) {
+      const { syncs, writeBack } = slowDisk()
+      writeBack.committed([call])
+      expect(syncs).toHaveLength(1)
+    }
+  })
+
+  it('is longer than by default only while the disk has room besides what stays free', () => {
+    const disks = [10, 78, 200].map((free) => ({ freeBytes: free * MB, keptFreeBytes: 64 * MB }))
+    expect(disks.map(checkpointPages)).toEqual([1_000, 1_000, 4_000])
   })
 
   it('goes to the disk after many small transactions too', () => {
     const { syncs, writeBack } = slowDisk()
-    for (let count = 0; count < 200; count++) writeBack.committed(0)
+    for (let count = 0; count < 200; count++) writeBack.committed(put(0))
     expect(syncs).toHaveLength(1)
   })
 })

@@ -4,15 +4,17 @@
  * with the default.
  */
 import { open } from 'node:fs/promises'
+import type { Call } from '../calls.ts'
+import type { DiskSpace } from '../disk-space.ts'
 
 /** 16 MB of the log. https://www.sqlite.org/pragma.html#pragma_wal_autocheckpoint */
 const CHECKPOINT_PAGES = 4_000
 const CHECKPOINT_PAGES_DEFAULT = 1_000
-/** Free on the disk, for the longer log. */
+/** Room that the longer log needs: for itself, and for the pages that its checkpoint adds to the database. */
 const ROOM_BYTES = 2 ** 25
-/** Of the log, between two write-backs: half of what SQLite leaves between its checkpoints by default, for the bytes are estimated. */
+/** Growth of the log between two write-backs. It is an estimate, and therefore only half of what SQLite leaves between its checkpoints by default. */
 const WRITE_BACK_BYTES = 2 ** 21
-/** What a transaction adds to the log besides the texts of its messages: about three pages. */
+/** What a transaction adds to the log besides the texts of its calls: about three pages. */
 const TRANSACTION_BYTES = 3 * 4_096
 
 export class WriteBack {
@@ -26,9 +28,9 @@ export class WriteBack {
     this.#sync = sync
   }
 
-  /** A transaction was committed. @param bytes of its new messages */
-  committed(bytes: number): void {
-    this.#bytes += TRANSACTION_BYTES + bytes
+  /** A transaction with these calls was committed. */
+  committed(calls: readonly Call[]): void {
+    this.#bytes += TRANSACTION_BYTES + textLength(calls)
     if (this.#bytes >= WRITE_BACK_BYTES && !this.#isRunning) void this.#run()
   }
 
@@ -43,9 +45,22 @@ export class WriteBack {
   }
 }
 
-/** Pages of the log between two checkpoints. A log that fills the disk before its checkpoint would stop the consumers that make room. */
-export function checkpointPages(freeBytes: number): number {
-  return freeBytes < ROOM_BYTES ? CHECKPOINT_PAGES_DEFAULT : CHECKPOINT_PAGES
+/** Characters of all texts in a value. */
+function textLength(value: unknown): number {
+  if (typeof value === 'string') return value.length
+  if (typeof value !== 'object' || value === null) return 0
+  let length = 0
+  for (const member of Array.isArray(value) ? value : Object.values(value))
+    length += textLength(member)
+  return length
+}
+
+/** Pages of the log between two checkpoints. On a nearly full disk, a long log would take the room of messages, and of what must stay free. */
+export function checkpointPages({
+  freeBytes,
+  keptFreeBytes,
+}: Pick<DiskSpace, 'freeBytes' | 'keptFreeBytes'>): number {
+  return freeBytes - keptFreeBytes < ROOM_BYTES ? CHECKPOINT_PAGES_DEFAULT : CHECKPOINT_PAGES
 }
 
 /** @param path of the database */
