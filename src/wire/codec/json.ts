@@ -36,8 +36,8 @@ const DEEP = 16
 const ELEMENTS_MAX = 50_000_000
 
 /**
- * `JSON.stringify` takes four times as long for a text as a search that finds nothing to escape in it. A value is printed member by member where that
- * pays: if its texts have so many characters for each of its members.
+ * Searching a text for characters to escape is four times as fast as `JSON.stringify`, so longer texts without any are only put in quotes. A value
+ * is printed member by member if its members have more characters than this on average.
  */
 const LONG_TEXT_CHARACTERS = 500
 

@@ -19,7 +19,7 @@ export interface Extension {
 
 export type MessageAttempt = readonly [messageId: string, attempt: number]
 
-/** How long the answer to an acknowledgement may wait for the next delivery, if its consumer does not wait for that answer. */
+/** How long the answer to an acknowledgement may wait for the next delivery, if its consumer has asked for messages meanwhile. */
 const ANSWER_DELAY_MS = 5
 
 export class Acknowledgements {
@@ -30,9 +30,9 @@ export class Acknowledgements {
    * consumer: that saves the node a write, and the consumer a wake-up.
    */
   #answers: (() => void)[] = []
-  /** Set while a timer runs that sends them without a delivery. */
+  /** Cancels the timer that sends the answers if no delivery comes. */
   #cancelDelay: Cancel | undefined
-  /** The consumer that asked for messages last, unless an acknowledgement has come since. It does not wait for the answers to its own. */
+  /** The consumer that has asked for messages since the latest acknowledgement. It goes on without the answer, so the answer can wait. */
   #receiving: string | undefined
 
   constructor(state: LocalQueueState, lifecycle: MessageLifecycle) {

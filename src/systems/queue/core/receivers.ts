@@ -25,7 +25,7 @@ export interface ReceiveRequest {
   readonly takesUnstored?: boolean
   /** Ends the wait. */
   readonly signal?: AbortSignal | undefined
-  /** Its abort ends the wait too. That costs far less than making its signal. */
+  /** Ends the wait when it is aborted. A running call is passed in place of its signal, which is costly to create. */
   readonly call?: Abortable | undefined
 }
 
