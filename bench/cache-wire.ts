@@ -37,7 +37,7 @@ export async function benchCacheWire({ runs, seconds }: BenchOptions): Promise<v
     () => ours.ask('latency', { seconds }),
     () => theirs.ask('latency', { seconds }),
   )
-  report.pair('cache_seq_p50_vs_redis', 'us', ['cache_seq_p50', 'redis_seq_p50'], latency, '')
+  report.pair('cache_seq_p50_vs_redis', 'us', ['cache_seq_p50', 'redis_seq_p50'], latency, '<= 1.1')
 
   for (const client of [ours, theirs, node]) await client.stop()
   await redis.stop()
