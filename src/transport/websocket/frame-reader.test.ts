@@ -56,6 +56,13 @@ function cut(bytes: Buffer, places: number[]) {
 const rarely = <T>(usual: fc.Arbitrary<T>, rare: fc.Arbitrary<T>) =>
   fc.oneof({ arbitrary: usual, weight: 12 }, { arbitrary: rare, weight: 1 })
 
+it('leaves all bytes to a library whose private state is not the known one', () => {
+  const receiver = new Receiver({})
+  Reflect.deleteProperty(receiver, '_mask')
+  readAheadOf(receiver, { received() {} })
+  expect(receiver.write).toBe(Receiver.prototype.write)
+})
+
 describe.each([
   ['server', true],
   ['client', false],

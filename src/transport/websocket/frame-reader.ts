@@ -13,7 +13,7 @@ export interface MessageSink {
   received(chunk: Buffer, start: number, end: number): void
 }
 
-/** The `Receiver` of the library, with its private state. After an update of the library, frame-reader.test.ts shows whether that still fits. */
+/** The `Receiver` of the library, with its private state. A version that lacks a part of it gets all bytes; frame-reader.test.ts then fails. */
 export interface LibraryReceiver extends Writable {
   readonly _isServer: boolean
   readonly _state: number
@@ -29,6 +29,19 @@ export interface LibraryReceiver extends Writable {
   consume(length: number): Buffer
 }
 
+const PRIVATE_MEMBERS: readonly (keyof LibraryReceiver)[] = [
+  '_isServer',
+  '_state',
+  '_opcode',
+  '_fragmented',
+  '_bufferedBytes',
+  '_payloadLength',
+  '_masked',
+  '_mask',
+  '_maxPayload',
+  'consume',
+]
+
 /** States of the receiver: it waits for the first bytes of a frame, or for its payload. */
 const AWAITS_HEADER = 0
 const AWAITS_PAYLOAD = 4
@@ -43,6 +56,7 @@ const NO_MASK = Buffer.alloc(4)
 
 /** From now on, common frames reach `sink` without the receiver. The receiver must emit its messages synchronously, to keep their order. */
 export function readAheadOf(receiver: LibraryReceiver, sink: MessageSink): void {
+  if (!PRIVATE_MEMBERS.every((name) => name in receiver)) return
   receiver.sink = sink
   receiver.write = write
   receiver.consume = consume
