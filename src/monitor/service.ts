@@ -5,7 +5,7 @@
  *     await monitor.start()
  *     console.log(monitor.port)
  *
- * The port is bound at the start. The web framework is loaded for the first request.
+ * The port is bound at the start. The web framework is loaded later: see web-server.ts.
  */
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
@@ -74,7 +74,7 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
   const access = createAccess(accessOptions)
   const holders = new RequestHolders(options)
   const requests = new Map<string, Histogram>()
-  const server = new WebServer({ log, tls, createApp })
+  const server = new WebServer({ log, timers: env.timers, tls, createApp })
   let openapi: Promise<string> | undefined
   let port = 0
 

@@ -1,8 +1,8 @@
 /**
  * The web server behind the monitoring service: its sockets and their limits, and TLS where it has that.
  *
- * The first request waits for the app to be made. The framework and its routes would otherwise take a quarter of the start of every node, also of
- * those that nobody asks.
+ * The framework and its routes would take a quarter of the start of a node. So the app is made for the first request, or some seconds after the start.
+ * It must not wait for ever: an operator asks first when the node is in trouble, and may then have no file descriptor left to load code.
  */
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import type { AddressInfo } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
-import type { Cancel, LogScope } from '../base/index.ts'
+import type { Cancel, LogScope, Timers } from '../base/index.ts'
 import { errorLine } from '../wire/index.ts'
 
 // An import of node:http also loads the client behind `fetch`, which takes 20 ms.
@@ -27,12 +27,15 @@ export interface MonitorTls {
 
 export interface WebServerInit {
   readonly log: LogScope
+  readonly timers: Timers
   /** Undefined: plain HTTP. */
   readonly tls: MonitorTls | undefined
   /** Makes the app that answers, ready for requests. After a failure, the next request calls it again. */
   readonly createApp: () => Promise<FastifyInstance>
 }
 
+/** After the start, until the app is made without a request. */
+const APP_DELAY_MS = 10_000
 /** Connections at once; a scraper, a dashboard and a few operators need a dozen. */
 const CONNECTIONS_MAX = 512
 /** Silence after which a connection whose answer is not read is closed: longer than any route takes to answer. */
@@ -52,10 +55,10 @@ export class WebServer {
   readonly #init: WebServerInit
   /** One for each address that is bound. */
   readonly #servers: Server[] = []
-  /** End the renewal of their certificates. */
+  /** End the renewal of their certificates, and the wait for the app. */
   readonly #stops: Cancel[] = []
-  /** Undefined until the first request. */
-  #app: Promise<FastifyInstance> | undefined
+  /** Undefined until it is asked for. */
+  #app: Promise<FastifyInstance | undefined> | undefined
 
   constructor(init: WebServerInit) {
     this.#init = init
@@ -64,6 +67,7 @@ export class WebServer {
   /** @returns the port that is bound. @throws the error of the operating system */
   async listen(host: string, wanted: number): Promise<number> {
     const { address, port } = await this.#bind(host, wanted)
+    this.#stops.push(this.#init.timers.after(APP_DELAY_MS, () => void this.#loadApp()))
     if (host !== 'localhost') return port
     // Clients differ in whether they take this name for IPv4 or IPv6. The machine may lack one of the two.
     const all = await lookup(host, { all: true }).catch(() => [])
@@ -78,7 +82,7 @@ export class WebServer {
     for (const stop of this.#stops.splice(0)) stop()
     const closed = servers.map((server) => once(server.close(), 'close'))
     // The app ends its streams of events first, so that their readers see an end and not a reset.
-    await this.#app?.then((app) => app.close()).catch(() => {})
+    await this.#app?.then((app) => app?.close()).catch(() => {})
     for (const server of servers) server.closeAllConnections()
     await Promise.all(closed)
   }
@@ -107,17 +111,20 @@ export class WebServer {
   }
 
   #withApp(socket: Duplex, answer: (app: FastifyInstance) => void): void {
-    this.#app ??= this.#init.createApp()
-    this.#app.then(
-      (app) => {
-        // A stream of events would never hear of a connection that has ended before it began.
-        if (!socket.destroyed) answer(app)
-      },
-      (error: unknown) => {
-        this.#app = undefined
-        this.#init.log.error(`the monitoring service can not answer: ${errorLine(error)}`, error)
-        socket.destroy()
-      },
-    )
+    void this.#loadApp().then((app) => {
+      if (app === undefined) socket.destroy()
+      // A stream of events would never hear of a connection that has ended before it began.
+      else if (!socket.destroyed) answer(app)
+    })
+  }
+
+  /** Undefined: it could not be made, and that was logged. */
+  #loadApp(): Promise<FastifyInstance | undefined> {
+    this.#app ??= this.#init.createApp().catch((error: unknown) => {
+      this.#app = undefined
+      this.#init.log.error(`the monitoring service can not answer: ${errorLine(error)}`, error)
+      return undefined
+    })
+    return this.#app
   }
 }

@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { fastify } from 'fastify'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { hostForUrl, silentLog } from '../../src/base/index.ts'
+import { createVirtualEnv, hostForUrl, silentLog } from '../../src/base/index.ts'
 import { WebServer } from '../../src/monitor/web-server.ts'
 
 async function listening(host = '127.0.0.1') {
@@ -12,12 +12,13 @@ async function listening(host = '127.0.0.1') {
     await app.ready()
     return app
   })
-  const server = new WebServer({ log: silentLog, tls: undefined, createApp })
+  const env = createVirtualEnv({ seed: 1 })
+  const server = new WebServer({ log: silentLog, timers: env.timers, tls: undefined, createApp })
   const port = await server.listen(host, 0)
   onTestFinished(() => server.close())
   const echo = async (body: string, address = host) =>
     (await fetch(`http://${hostForUrl(address)}:${port}`, { method: 'POST', body })).text()
-  return { createApp, echo, port }
+  return { createApp, echo, env, port, server }
 }
 
 describe('the web server of the monitoring service', () => {
@@ -26,6 +27,14 @@ describe('the web server of the monitoring service', () => {
     expect(createApp).not.toHaveBeenCalled()
     expect(await Promise.all([echo('oak'), echo('elm')])).toEqual(['oak', 'elm'])
     expect(createApp).toHaveBeenCalledOnce()
+  })
+
+  it('makes its app after ten seconds without a request, unless it was closed', async () => {
+    const [open, closed] = [await listening(), await listening()]
+    await closed.server.close()
+    for (const { env } of [open, closed]) await env.advance(10_000)
+    expect(open.createApp).toHaveBeenCalledOnce()
+    expect(closed.createApp).not.toHaveBeenCalled()
   })
 
   it('ends the connection if the app can not be made, and tries again for the next request', async () => {
