@@ -10,8 +10,8 @@
  * ends with "0 failed".
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { availableParallelism, setPriority, tmpdir } from 'node:os'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { availableParallelism, constants, setPriority, tmpdir } from 'node:os'
 import path from 'node:path'
 import { compileCache, root } from './bootstrap.mjs'
 import { bundleSources } from './bundle-sources.ts'
@@ -75,9 +75,6 @@ const checks: readonly Check[] = [
   },
   { title: 'generated docs', script: ['scripts/gen-docs.ts', '--check'], late: true },
 ]
-
-/** A fifth of the normal share. With less, the tests in virtual time would end last, on one core. */
-const LOW_PRIORITY = 7
 
 const running = new Set<ChildProcess>()
 
@@ -159,10 +156,11 @@ async function runAllTests(config: string): Promise<Totals> {
   const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
   const [waiting, computing] = await Promise.all([
     runVitest(config, ['--project=alone', '--project=shared']),
-    runVitest(config, ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`], {
-      mode: 'collect',
-      isLowPriority: true,
-    }),
+    runVitest(
+      config,
+      ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`],
+      'collect',
+    ),
   ])
   heading('tests in virtual time')
   console.log(computing.output.trimEnd())
@@ -173,7 +171,7 @@ async function runAllTests(config: string): Promise<Totals> {
 async function runVitest(
   config: string,
   selection: readonly string[],
-  options: RunOptions = { mode: 'show' },
+  mode: OutputMode = 'show',
 ): Promise<Totals & Pick<Outcome, 'output'>> {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-test-'))
   const report = path.join(folder, 'totals.json')
@@ -186,10 +184,7 @@ async function runVitest(
       ...reporters,
       ...selection,
     ]
-    const { ok, output } = await runNode(args, {
-      ...options,
-      variables: { MPREG_TEST_TOTALS: report },
-    })
+    const { ok, output } = await runNode(args, { mode, variables: { MPREG_TEST_TOTALS: report } })
     const totals: Totals = existsSync(report)
       ? JSON.parse(readFileSync(report, 'utf8'))
       : { passed: 0, failed: 0 }
@@ -217,7 +212,8 @@ function runNode(
     stdio,
     detached: process.platform !== 'win32',
   })
-  if (isLowPriority && child.pid !== undefined) lowerPriority(child.pid)
+  if (isLowPriority && child.pid !== undefined)
+    setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
   running.add(child)
   let output = ''
   const collect = (chunk: Buffer): void => {
@@ -236,16 +232,6 @@ function runNode(
     })
     child.on('close', (code) => end(code === 0))
   })
-}
-
-/** Linux may share the cores equally among sessions (autogroup, sched(7)). Each child has one, so that gets the priority too. */
-function lowerPriority(pid: number): void {
-  setPriority(pid, LOW_PRIORITY)
-  try {
-    writeFileSync(`/proc/${pid}/autogroup`, String(LOW_PRIORITY))
-  } catch {
-    // This system has no such groups, or refuses: the run only takes longer.
-  }
 }
 
 function stopChildrenOnSignal(): void {
