@@ -246,12 +246,10 @@ describe('what is forbidden', () => {
       PATIENCE,
     )
     ran.length = 0
-    for (const refused of [
-      client.call('refund.shop'),
-      client.call('rules.not.shop'),
-      client.call('queue_purge', 'work.shop'),
-    ])
-      await expect(refused).rejects.toMatchObject({ rpcCode: 403 })
+    const refused = { rpcCode: 403 }
+    await expect(client.call('refund.shop')).rejects.toMatchObject(refused)
+    await expect(client.call('rules.not.shop')).rejects.toMatchObject(refused)
+    await expect(client.call('queue_purge', 'work.shop')).rejects.toMatchObject(refused)
     expect(ran).toEqual([])
     // The program of a node has no name and no limits.
     expect(await lax.call('refund.shop')).toBe(null)
