@@ -64,14 +64,19 @@ import type { SessionRecords } from './session-records.ts'
 export interface SessionDeps {
   readonly env: Env
   readonly settings: Settings
-  readonly exchange: Exchange
-  readonly publications: Publications
-  readonly batches: NotificationBatches
+  readonly topics: SessionTopics
   readonly visibility: Pick<Visibility, 'rights' | 'viewers'>
   /** What systems do with frames of clients, by role. */
   readonly roles: Systems['roles']
   readonly records: SessionRecords
   readonly fabric: SessionFabric
+}
+
+/** Publish and subscribe at this node. */
+interface SessionTopics {
+  readonly exchange: Exchange
+  readonly publications: Publications
+  readonly batches: NotificationBatches
 }
 
 /** The rest of the fabric, as sessions use it. */
@@ -183,7 +188,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     // The close takes a moment: until then, a request that waits could still get a message of a queue.
     this.#deps.fabric.requests.abandon(this)
     this.machineCalls?.close()
-    this.#deps.batches.flush()
+    this.#deps.topics.batches.flush()
     this.connection.close(CLOSE_POLICY_VIOLATION, reason)
   }
 
@@ -288,7 +293,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   close(info: CloseInfo): void {
-    const { exchange, fabric, records } = this.#deps
+    const { fabric, records } = this.#deps
+    const { exchange } = this.#deps.topics
     fabric.presence.removeOwner(this)
     const subscriptions = exchange.removeOwner(this)
     const inFlight = this.inFlight.size
@@ -308,7 +314,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   deliver(message: Message, subscription: Subscription): void {
     const replay = this.#replays?.get(subscription.subscriptionId)
     if (replay === undefined) {
-      this.#deps.batches.add(this.#notifications(), message, subscription)
+      this.#deps.topics.batches.add(this.#notifications(), message, subscription)
       return
     }
     if (replay.addLive(message, this.#deps.settings.sendBufferBytesMax)) return
@@ -332,7 +338,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     const { subscription } = replay
     // Ended, or replaced by a subscription of the same id.
     if (this.#replays?.get(subscription.subscriptionId) !== replay) return
-    this.#deps.batches.flush()
+    this.#deps.topics.batches.flush()
     while (!replay.isDone) {
       if (!this.connection.isOpen) return
       if (this.connection.bufferedBytes > REPLAY_BUFFER_BYTES) {
@@ -379,7 +385,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   answer(u: string, text: string): void {
     const { log } = this.#deps.records
     if (log.debugOn) log.debug(`request answered u=${u} to=${this.label} characters=${text.length}`)
-    this.#deps.batches.flush()
+    this.#deps.topics.batches.flush()
     try {
       this.connection.send(text)
     } catch (error) {
@@ -400,7 +406,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /** Sends what is small by nature; a connection whose limit is smaller still gets nothing. */
   #send(text: string): void {
-    this.#deps.batches.flush()
+    this.#deps.topics.batches.flush()
     try {
       this.connection.send(text)
     } catch (error) {
@@ -410,7 +416,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   #publish(frame: Frame, text: string): void {
-    const { publications, records } = this.#deps
+    const { records } = this.#deps
+    const { publications } = this.#deps.topics
     records.counters.publish++
     try {
       const { message, u } = decodePublish(frame, text)
@@ -423,7 +430,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   #publishBatch(frame: Frame, text: string): void {
-    const { publications, records } = this.#deps
+    const { records } = this.#deps
+    const { publications } = this.#deps.topics
     try {
       const { messages, u } = decodePublishBatch(frame, text)
       const refused: RefusedRow[] = []
@@ -443,7 +451,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   #subscribe(frame: Frame, text: string): void {
-    const { exchange, fabric, records, visibility } = this.#deps
+    const { fabric, records, visibility } = this.#deps
+    const { exchange } = this.#deps.topics
     records.counters.subscribe++
     try {
       const { u, subscription } =
@@ -496,7 +505,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       const tail = notificationTail(id)
       let isFirst = true
       fabric.presence.watchFor(this, id, topic, (report) => {
-        this.#deps.batches.flush()
+        this.#deps.topics.batches.flush()
         try {
           this.connection.send(encodeNotification(report, tail, 'live'))
           if (isFirst) this.#send(encodeAck(u, true, null))
@@ -515,7 +524,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   #unsubscribe(frame: Frame): void {
-    const { exchange, fabric, records } = this.#deps
+    const { fabric, records } = this.#deps
+    const { exchange } = this.#deps.topics
     records.counters.unsubscribe++
     try {
       const { u, subscriptionId } = decodeUnsubscribe(frame)

@@ -209,9 +209,7 @@ export class RunningFabric {
     return {
       env,
       settings,
-      exchange,
-      publications,
-      batches: new NotificationBatches(),
+      topics: { exchange, publications, batches: new NotificationBatches() },
       visibility,
       roles: systems.roles,
       records: sessionRecords,
