@@ -196,6 +196,17 @@ describe('the supervisor', () => {
     expect(pids()).toEqual([5, 4])
   })
 
+  it('keeps the old processes if a reload fails in the first seconds of the machine', async () => {
+    const { env, program, supervisor } = machine(2)
+    await env.advance(100)
+    program.behaviour = 'fails_after_start'
+
+    supervisor.reload()
+    await env.advance(60_000)
+
+    expect(supervisor.report().processes[0]).toMatchObject({ pid: 1, state: 'running' })
+  })
+
   it('risks no second process while one is down', async () => {
     const { env, pids, program, supervisor } = await stableMachine(3)
     program.behaviour = 'fails_after_start'

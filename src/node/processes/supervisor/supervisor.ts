@@ -41,7 +41,7 @@ export interface ProcessHost {
 
 /** A process that has run this long has not failed because of its start. */
 const STABLE_MS = 10_000
-/** Failures in a row after which the supervisor gives up, if no process was ever stable. */
+/** Failures in a row after which the supervisor gives up, while it may give up at all. */
 const START_ATTEMPTS = 3
 /** How long a successor may take to listen on as many ports as the process before it. */
 const LISTENING_MS = 10_000
@@ -64,7 +64,8 @@ export class Supervisor {
   readonly #outcome = Promise.withResolvers<void>()
   #state: 'starting' | 'running' | 'stopping' = 'starting'
   #lastId = 0
-  #wasStable = false
+  /** False once a process was stable, or a reload has begun: a broken new program must not end the processes of the old one. */
+  #mayGiveUp = true
   #isReloading = false
   /** A reload was asked for, and has not begun. */
   #isReloadDue = false
@@ -233,7 +234,7 @@ export class Supervisor {
     if (child.phase !== 'ready') return
     slot.url = addresses.url
     slot.cancelTimer = this.#env.timers.after(STABLE_MS, () => {
-      this.#wasStable = true
+      this.#mayGiveUp = false
       slot.failuresInRow = 0
       this.#publish()
     })
@@ -267,7 +268,7 @@ export class Supervisor {
     }
     const pauseMs = slot.failed({ at: this.#env.clock.wall(), reason })
     const isHopeless = slot.url === null || slot.failuresInRow >= START_ATTEMPTS
-    if (isHopeless && !this.#wasStable) {
+    if (isHopeless && this.#mayGiveUp) {
       void this.stop(new ProcessesError(`process ${number} can not start: it ended with ${reason}`))
       return
     }
@@ -290,6 +291,7 @@ export class Supervisor {
 
   /** Those that are down or stuck come first, since they cost nothing. The first process comes last: it may be a member of a group. */
   async #replaceAll(): Promise<void> {
+    this.#mayGiveUp = false
     this.#log.info(`reload begins processes=${this.#slots.length}`)
     const isUp = (slot: Slot): number => Number(isServing(slot.report()))
     for (const slot of this.#slots.toSorted((a, b) => isUp(a) - isUp(b) || b.number - a.number)) {
