@@ -111,8 +111,8 @@ ${Object.entries(benches)
 
   --runs N      runs of each contender, interleaved (${RUNS})
   --seconds S   length of a run (${SECONDS})
-  --beside DIR  the other checkout, for versions, queue, fabric, coordination and startup
-  --only NAME   only what has this in its name, for rpc, pubsub, queue, cache, fabric and coordination`
+  --beside DIR  the other checkout, for versions, queue, fabric and coordination
+  --only NAME   only what has this in its name, for rpc, pubsub, queue, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({

@@ -12,6 +12,8 @@ export interface SendInput {
   readonly bytes: number
   /** Default: as fast as it goes. */
   readonly perSecond?: number
+  /** Each message has a `messageId` of its own. Only our producer sends it. */
+  readonly withIds?: boolean
 }
 
 export interface ConsumeInput {
@@ -61,10 +63,11 @@ export function messageOf(bytes: number): { readonly text: string } {
 }
 
 export function producer(
-  send: (queue: string, message: { readonly text: string }) => Promise<unknown>,
+  send: (queue: string, message: { readonly text: string }, id?: string) => Promise<unknown>,
 ): Producer {
+  let lastId = 0
   return {
-    async send({ bytes, inFlight, perSecond = Number.POSITIVE_INFINITY, seconds }) {
+    async send({ bytes, inFlight, perSecond = Number.POSITIVE_INFINITY, seconds, withIds }) {
       const message = messageOf(bytes)
       const queue = queueFor(inFlight)
       const startedMs = performance.now()
@@ -77,7 +80,7 @@ export function producer(
             continue
           }
           begun++
-          await send(queue, message)
+          await send(queue, message, withIds ? `id-${++lastId}` : undefined)
         }
       }
       await Promise.all(Array.from({ length: inFlight }, lane))

@@ -27,39 +27,26 @@ const MOMENTS = {
 
 const BARE = ['-e', 'console.log("ready"); setInterval(() => {}, 1000)']
 
-export async function benchStartup({ beside, runs }: BenchOptions): Promise<void> {
+export async function benchStartup({ runs }: BenchOptions): Promise<void> {
   const report = new Report('startup')
   const folder = await mkdtemp(path.join(tmpdir(), 'mpreg-bench-'))
   try {
-    await measure(report, await installPackage(root, path.join(folder, 'here')), runs, '')
-    if (beside !== undefined)
-      await measure(
-        report,
-        await installPackage(beside, path.join(folder, 'there')),
-        runs,
-        '_there',
-      )
+    await measure(report, await installPackage(root, folder), runs)
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
   report.print()
 }
 
-/** @param installed the folder of the package. @param suffix of the names in the report */
-async function measure(
-  report: Report,
-  installed: string,
-  runs: number,
-  suffix: string,
-): Promise<void> {
+/** @param installed the folder of the package. */
+async function measure(report: Report, installed: string, runs: number): Promise<void> {
   const command = path.join(installed, '..', '.bin', 'mpreg')
   const [port] = await freePorts(1)
   const args = ['server', 'start', '--port', String(port)]
   // The first start fills the compile cache, as it does once on a user's machine.
   const first = await start(command, args, MOMENTS.complete.sign)
-  report.result(`first_start${suffix}`, 'ms', summarize([first.ms]))
-  for (const [moment, { sign, target }] of Object.entries(MOMENTS)) {
-    const name = `${moment}${suffix}`
+  report.result('first_start', 'ms', summarize([first.ms]))
+  for (const [name, { sign, target }] of Object.entries(MOMENTS)) {
     const memory = { mpreg: [] as number[], node: [] as number[] }
     const noted = (side: keyof typeof memory, { ms, rssMb }: Started): number => {
       memory[side].push(rssMb)

@@ -24,7 +24,12 @@ import type { SubscribersInput } from './roles/node-subscribers.ts'
 const SUBSCRIBERS = 10
 const WARM_UP_SECONDS = 0.5
 
-export async function benchVersions({ beside, runs, seconds }: BenchOptions): Promise<void> {
+export async function benchVersions({
+  beside,
+  only = '',
+  runs,
+  seconds,
+}: BenchOptions): Promise<void> {
   if (beside === undefined)
     throw new Error('versions needs another checkout with its packages installed: --beside DIR')
   const report = new Report('versions')
@@ -35,7 +40,9 @@ export async function benchVersions({ beside, runs, seconds }: BenchOptions): Pr
     ['publication', startPublications],
     ['queue_message', startQueue],
     ['durable_queue_message', startDurableQueue],
+    ['durable_with_id', startDurableQueueWithIds],
   ] as const) {
+    if (!what.includes(only)) continue
     const outcome = await measureFreshPairs(
       runs,
       () => start(root, seconds),
@@ -101,12 +108,20 @@ async function startQueue(checkout: string, seconds: number): Promise<Contender>
 }
 
 /** The same in SQLite at `NORMAL`. */
-async function startDurableQueue(checkout: string, seconds: number): Promise<Contender> {
+async function startDurableQueue(
+  checkout: string,
+  seconds: number,
+  withIds = false,
+): Promise<Contender> {
   const { clients, node, stop, through } = await startSqliteNode('NORMAL', checkout)
   const measured = contender([node, ...clients], seconds, (length) =>
-    through({ seconds: length, inFlight: 64, bytes: 100 }),
+    through({ seconds: length, inFlight: 64, bytes: 100, withIds }),
   )
   return { ...measured, stop }
+}
+
+function startDurableQueueWithIds(checkout: string, seconds: number): Promise<Contender> {
+  return startDurableQueue(checkout, seconds, true)
 }
 
 type Process = Pick<Role<Operations>, 'pid' | 'stop'>

@@ -23,4 +23,8 @@ async function call(queue: string, message: object): Promise<void> {
   if (success !== true) throw new Error(String(problem))
 }
 
-serveRole(producer('send' in client ? (queue, message) => client.send(queue, message) : call))
+function send(queue: string, message: object, messageId?: string): Promise<unknown> {
+  return client.send(queue, message, messageId === undefined ? undefined : { messageId })
+}
+
+serveRole(producer('send' in client ? send : call))

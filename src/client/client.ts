@@ -205,7 +205,7 @@ export class NodeClient extends ClientBase {
 
   /** Requests that wait for their answers. Each publication of a batch counts. */
   get #waitingCount(): number {
-    return this.#pending.size + this.#publisher.surplus
+    return this.#pending.size + this.#publisher.extraPending
   }
 
   get state(): ClientState {

@@ -11,15 +11,12 @@ export class OwnerCallbacks {
   /** @param what names the callback in the log */
   run(what: string, callback: () => unknown): void {
     try {
-      this.watch(what, callback())
+      const outcome = callback()
+      // It is not awaited, so its rejection must end here and not the process.
+      if (isThenable(outcome)) outcome.then(undefined, (error: unknown) => this.failed(what, error))
     } catch (error) {
       this.failed(what, error)
     }
-  }
-
-  /** A callback may be asynchronous. It is not awaited, so its rejection must end here and not the process. */
-  watch(what: string, outcome: unknown): void {
-    if (isThenable(outcome)) outcome.then(undefined, (error: unknown) => this.failed(what, error))
   }
 
   failed(what: string, error: unknown): void {

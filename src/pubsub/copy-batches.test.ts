@@ -38,7 +38,7 @@ function framesOf(copies: readonly Copy[], takesBatches = true, bytesMax = 2 ** 
       return frames.push(rows.map(([first]: string[]) => first).join()) > 0
     },
   })
-  batches.together(() => {
+  batches.batched(() => {
     for (const copy of copies) batches.send('b', copy)
   })
   expect(batches.counts).toEqual({ copies_sent: copies.length, copies_failed: 0 })

@@ -60,7 +60,7 @@ export class CopyBatches {
   }
 
   /** Collects the copies that `run` sends. It forwards the messages of one batch, so their headers differ only in id and metadata. */
-  together(run: () => void): void {
+  batched(run: () => void): void {
     this.#isCollecting = true
     try {
       run()

@@ -229,8 +229,8 @@ export class PubsubForwarding {
   }
 
   /** The messages of one batch that `run` publishes reach each other node together. */
-  together(run: () => void): void {
-    this.#batches.together(run)
+  batched(run: () => void): void {
+    this.#batches.batched(run)
   }
 
   /** Receives a `pubsub` message from a link, delivers it and passes it on. */
@@ -241,7 +241,7 @@ export class PubsubForwarding {
   /** The same for each message of a batch (copy-batches.ts). */
   receiveBatch(from: string, { headers, payload }: FabricMessage): void {
     const batch = this.#read(from, payload, readBatch) ?? [undefined]
-    this.together(() => {
+    this.batched(() => {
       for (const read of batch)
         this.#receive(from, { ...headers, correlation_id: read?.message.messageId ?? '' }, read)
     })

@@ -8,8 +8,8 @@ export {
   parseJson,
   quoted,
   RawJson,
-  sliceAt,
 } from './codec/json.ts'
+export { sliceAt } from './codec/json-scan.ts'
 export {
   HandlerTimeoutError,
   InvalidOptionError,

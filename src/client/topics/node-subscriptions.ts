@@ -2,7 +2,7 @@
  * The subscriptions of a client at its node. They move to each new connection under new ids, since the node may not have noticed yet that the old
  * connection is gone.
  */
-import type { Env, LogScope } from '../../base/index.ts'
+import { type Env, isThenable, type LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
 import { encodeUnsubscribe, offeringBatches, type Row } from '../../wire/browser.ts'
 import type { Moment } from '../elapsed-time.ts'
@@ -77,14 +77,18 @@ export class NodeSubscriptions {
 
   /** @param accept a method of the record */
   #deliver<M>(record: SubscriptionRecord, accept: (message: M) => unknown, message: M): void {
-    const { callbacks } = this.#link
     this.#messagesReceived++
     try {
       const outcome = accept.call(record, message)
-      if (outcome !== undefined) callbacks.watch(subscriberOf(record), outcome)
+      if (isThenable(outcome))
+        outcome.then(undefined, (error: unknown) => this.#failed(record, error))
     } catch (error) {
-      callbacks.failed(subscriberOf(record), error)
+      this.#failed(record, error)
     }
+  }
+
+  #failed({ patterns }: SubscriptionRecord, error: unknown): void {
+    this.#link.callbacks.failed(`subscriber of ${patterns.join(', ')}`, error)
   }
 
   /** The active subscriptions. */
@@ -209,8 +213,4 @@ export class NodeSubscriptions {
       unsubscribe: () => this.#unsubscribe(record),
     }
   }
-}
-
-function subscriberOf(record: SubscriptionRecord): string {
-  return `subscriber of ${record.patterns.join(', ')}`
 }

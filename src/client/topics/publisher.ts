@@ -1,10 +1,9 @@
 /**
  * The publications of a client. Those of one turn travel as a batch if the node takes batches, and each is still accepted or refused by itself.
  *
- * A single publication does not wait: the first one of a turn is sent at once, unless the previous turn had several. The client calls
- * {@link Publisher.flush} before it sends anything else, so its frames keep their order.
+ * A single publication does not wait. The client calls {@link Publisher.flush} before it sends anything else, so its frames keep their order.
  */
-import type { Env, Tracer } from '../../base/index.ts'
+import { type Env, type Tracer, TurnCounter } from '../../base/index.ts'
 import {
   BATCH_CHARACTERS_MAX,
   encodeJson,
@@ -84,10 +83,9 @@ export class Publisher {
   readonly #tracer: Tracer | undefined
   #unsent: Publication[] = []
   #unsentCharacters = 0
-  /** Publications of this turn. */
-  #added = 0
-  #hadSeveral = false
-  #surplus = 0
+  readonly #turn = new TurnCounter(() => this.flush())
+  /** Of the batches that wait for their acknowledgement: all messages but one each. */
+  #extraPending = 0
 
   constructor(env: Env, link: PublisherLink, name: string, tracer: Tracer | undefined) {
     this.#env = env
@@ -97,8 +95,8 @@ export class Publisher {
   }
 
   /** Waiting publications that are no request of their own: the unsent ones, and all but one of each batch. */
-  get surplus(): number {
-    return this.#surplus + this.#unsent.length
+  get extraPending(): number {
+    return this.#extraPending + this.#unsent.length
   }
 
   publish(
@@ -137,20 +135,13 @@ export class Publisher {
 
   #add(publication: Publication): void {
     const { characters } = publication
-    if (this.#added++ === 0) queueMicrotask(this.#endTurn)
+    const isLone = this.#turn.add()
     if (this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
     this.#unsent.push(publication)
     this.#unsentCharacters += characters
-    const isLone = this.#added === 1 && !this.#hadSeveral
     const isFull = this.#unsent.length === MESSAGES_MAX
     if (isLone || isFull) this.flush()
     if (isFull) this.#link.writeNow()
-  }
-
-  readonly #endTurn = (): void => {
-    this.#hadSeveral = this.#added > 1
-    this.#added = 0
-    this.flush()
   }
 
   #sendAlone(publication: Publication, offersBatches: boolean): void {
@@ -179,7 +170,7 @@ export class Publisher {
     publications: readonly Publication[],
     answer: Promise<readonly RefusedRow[]>,
   ): Promise<void> {
-    this.#surplus += publications.length - 1
+    this.#extraPending += publications.length - 1
     try {
       for (const [index, reason] of await answer)
         publications[index]?.outcome.reject(new OperationRefusedError(reason))
@@ -187,6 +178,6 @@ export class Publisher {
     } catch (error) {
       for (const { outcome } of publications) outcome.reject(error)
     }
-    this.#surplus -= publications.length - 1
+    this.#extraPending -= publications.length - 1
   }
 }

@@ -5,7 +5,8 @@
 import type { PeerLink } from '../../fabric/index.ts'
 import type { CloseInfo, Connection } from '../../transport/index.ts'
 import type { Frame } from '../../wire/index.ts'
-import { Session, type SessionDeps } from './session.ts'
+import { Session } from './session.ts'
+import type { SessionDeps } from './session-deps.ts'
 
 /** Roles of frames that clients send, and nodes may. */
 export const CLIENT_ROLES = [

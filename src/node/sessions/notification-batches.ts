@@ -1,10 +1,11 @@
 /**
  * Collects the notifications of one turn for subscribers that take batches, over all sessions of a node.
  *
- * A single publication does not wait: the first one of a turn is sent at once, unless the previous turn had several. Subscribers that get the same
+ * A single publication does not wait. Subscribers that get the same
  * messages share one encoding of them. Sessions call {@link NotificationBatches.flush} before they send anything else, so no answer or
  * acknowledgement overtakes a notification.
  */
+import { TurnCounter } from '../../base/index.ts'
 import { type Message, notificationRows, type Subscription } from '../../wire/index.ts'
 import { type Notifier, OpenBatch } from './notifier.ts'
 
@@ -13,10 +14,13 @@ const NO_MESSAGES: readonly Message[] = []
 export class NotificationBatches {
   /** Those with an open batch, in the order in which they got their first message. */
   #receivers: Notifier[] = []
-  /** The first message of this turn; undefined between turns. */
-  #first: Message | undefined
-  #hasSeveral = false
-  #hadSeveral = false
+  readonly #turn = new TurnCounter(() => {
+    this.#latest = undefined
+    this.flush()
+  })
+  /** The latest message of this turn, and whether it is sent at once. It counts once, however many subscribers it has. */
+  #latest: Message | undefined
+  #isLatestLone = false
   /** The messages that were encoded last, and their rows. */
   #encoded = NO_MESSAGES
   #rows = ''
@@ -43,13 +47,10 @@ export class NotificationBatches {
     this.#rows = ''
   }
 
-  /** Notes a message of this turn. True: it is the only one so far, and the previous turn had one too. */
   #isLone(message: Message): boolean {
-    if (this.#first === undefined) {
-      this.#first = message
-      queueMicrotask(this.#endTurn)
-    } else if (message !== this.#first) this.#hasSeveral = true
-    return !this.#hasSeveral && !this.#hadSeveral
+    if (message !== this.#latest) this.#isLatestLone = this.#turn.add()
+    this.#latest = message
+    return this.#isLatestLone
   }
 
   #send(receiver: Notifier): void {
@@ -74,12 +75,5 @@ export class NotificationBatches {
       this.#encoded = messages
     }
     return this.#rows
-  }
-
-  readonly #endTurn = (): void => {
-    this.#first = undefined
-    this.#hadSeveral = this.#hasSeveral
-    this.#hasSeveral = false
-    this.flush()
   }
 }

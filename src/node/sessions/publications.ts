@@ -47,14 +47,14 @@ class TopicRefusedError extends MpregError {
 export class Publications {
   readonly #deps: PublicationsDeps
   /** Undefined before the node has joined the fabric. */
-  #forwarding: Pick<PubsubForwarding, 'published' | 'together'> | undefined
+  #forwarding: Pick<PubsubForwarding, 'published' | 'batched'> | undefined
 
   constructor(deps: PublicationsDeps) {
     this.#deps = deps
   }
 
   /** From now on messages go to subscribers of other nodes, too. */
-  join(forwarding: Pick<PubsubForwarding, 'published' | 'together'>): void {
+  join(forwarding: Pick<PubsubForwarding, 'published' | 'batched'>): void {
     this.#forwarding = forwarding
   }
 
@@ -90,7 +90,7 @@ export class Publications {
         }
       })
     if (this.#forwarding === undefined) publishAll()
-    else this.#forwarding.together(publishAll)
+    else this.#forwarding.batched(publishAll)
   }
 
   /** Publishes for the node itself; the number of subscriptions here that got the message. */

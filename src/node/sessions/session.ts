@@ -5,92 +5,39 @@
  * interval, and answered where the protocol has an answer. It affects no other frame: only a broken stream ends a connection. Requests run at the same
  * time and are answered as they finish; publish and subscribe frames of a connection keep their order.
  */
-import { type Env, LinkedList, TokenBucket } from '../../base/index.ts'
+import { LinkedList, TokenBucket } from '../../base/index.ts'
 import type { AcceptedPeer } from '../../fabric/index.ts'
-import type { Exchange, SharedBacklog, Subscriber } from '../../pubsub/index.ts'
-import { type Caller, knownIdentity, RemoteCaller, type RequestSource } from '../../rpc/index.ts'
-import type { Settings } from '../../settings/index.ts'
+import type { Subscriber } from '../../pubsub/index.ts'
+import { type Caller, RemoteCaller, type RequestSource } from '../../rpc/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
   type CloseInfo,
   type Connection,
   type ConnectionHandlers,
   MessageTooLargeError,
-  SlowConsumerError,
 } from '../../transport/index.ts'
-import type { Visibility } from '../../visibility/index.ts'
 import {
-  BATCH_LIMIT_BYTES,
-  decodePresenceJoin,
-  decodePresenceWatch,
-  decodePublish,
-  decodePublishBatch,
   decodeRpcRequest,
-  decodeSubscribe,
-  decodeUnsubscribe,
   encodeAck,
-  encodeBatchAck,
   encodeJson,
-  encodeNotification,
   encodeRpcError,
   errorLine,
   type Frame,
   FrameError,
   glanceAtFrame,
   type Message,
-  notificationTail,
-  offeringBatches,
   parseFrame,
-  type RefusedRow,
   RPC_CODES,
   RpcError,
   type RpcRequest,
   type Subscription,
   scanRpcRequest,
 } from '../../wire/index.ts'
-import type { NodePresence } from '../presence/node-presence.ts'
 import type { ClientCalls } from '../processes/calls/client-calls.ts'
-import type { Systems } from '../wiring/systems.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
-import type { AdmittedRequests } from './admitted-requests.ts'
 import { SubscriptionError } from './in-process-subscriptions.ts'
-import type { NotificationBatches } from './notification-batches.ts'
-import { Notifier } from './notifier.ts'
-import type { Publications } from './publications.ts'
-import { Replay } from './replay.ts'
-import type { SessionRecords } from './session-records.ts'
-
-/** What the sessions of one node share. */
-export interface SessionDeps {
-  readonly env: Env
-  readonly settings: Settings
-  readonly topics: SessionTopics
-  readonly visibility: Pick<Visibility, 'rights' | 'viewers'>
-  /** What systems do with frames of clients, by role. */
-  readonly roles: Systems['roles']
-  readonly records: SessionRecords
-  readonly fabric: SessionFabric
-}
-
-/** Publish and subscribe at this node. */
-interface SessionTopics {
-  readonly exchange: Exchange
-  readonly publications: Publications
-  readonly batches: NotificationBatches
-}
-
-/** The rest of the fabric, as sessions use it. */
-export interface SessionFabric {
-  readonly presence: NodePresence
-  /** Runs requests, those of other clusters by the rules for them. */
-  readonly requests: Pick<AdmittedRequests, 'abandon' | 'execute'>
-  /** Called when a connection brings a frame that only nodes send. */
-  acceptPeer(connection: Connection, isTenant: boolean): AcceptedPeer
-  /** Resolves when linked nodes know of what has changed here; undefined: there are none. */
-  synced(): Promise<void> | undefined
-  /** The backlog that other nodes have for a subscription which they know. */
-  readonly backlog: Pick<SharedBacklog, 'ask'>
-}
+import type { SessionDeps } from './session-deps.ts'
+import { TopicSession } from './topic-session.ts'
 
 /** Roles that make a connection a candidate for a link to another node. */
 const PEER_ROLES: ReadonlySet<unknown> = new Set([
@@ -100,10 +47,6 @@ const PEER_ROLES: ReadonlySet<unknown> = new Set([
   'fabric-bundle',
   'fabric-sync',
 ])
-
-/** A replay rests while so much is waiting in the connection, far below what makes a slow consumer, bytes. */
-const REPLAY_BUFFER_BYTES = 256 * 1024
-const REPLAY_PAUSE_MS = 5
 
 export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connection: Connection
@@ -116,13 +59,10 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   #peer: AcceptedPeer | undefined
   /** The caller is that of a link. */
   #isNode = false
-  /** Made for the first subscription. */
-  #notifier: Notifier | undefined
-  #replays: Map<string, Replay> | undefined
+  /** Made for the first frame of publish and subscribe. */
+  #topics: TopicSession | undefined
   /** Limits the answers to invalid frames; made for the first one. */
   #errorAnswers: TokenBucket | undefined
-  /** Why this side closed the connection, where the connection itself does not know. */
-  #closeError: SlowConsumerError | undefined
 
   constructor(connection: Connection, clusterId: string, deps: SessionDeps) {
     this.connection = connection
@@ -168,10 +108,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /** What waits for the other side, in the connection and behind a replay. */
   get bufferedBytes(): number {
-    let bytes = this.connection.bufferedBytes
-    if (this.#replays !== undefined)
-      for (const { liveCharacters } of this.#replays.values()) bytes += liveCharacters
-    return bytes
+    return this.connection.bufferedBytes + (this.#topics?.heldCharacters ?? 0)
   }
 
   /** On a link of another node, requests see the catalog as that node's cluster does. */
@@ -216,20 +153,20 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         this.#rpc(frame, text)
         break
       case 'pubsub-publish':
-        this.#publish(frame, text)
+        this.#topicSession().publish(frame, text)
         break
       case 'pubsub-publish-batch':
-        this.#publishBatch(frame, text)
+        this.#topicSession().publishBatch(frame, text)
         break
       case 'pubsub-subscribe':
       case 'presence-join':
-        this.#subscribe(frame, text)
+        this.#topicSession().subscribe(frame, text)
         break
       case 'presence-watch':
-        this.#watchPresence(frame)
+        this.#topicSession().watchPresence(frame)
         break
       case 'pubsub-unsubscribe':
-        this.#unsubscribe(frame)
+        this.#topicSession().unsubscribe(frame)
         break
       default:
         this.#peerFrame(frame, text)
@@ -302,7 +239,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     fabric.requests.abandon(this)
     this.machineCalls?.close()
     this.#peer?.closed(info)
-    records.closed(this, this.#closeError ?? info.error, nodeId)
+    records.closed(this, this.#topics?.closeError ?? info.error, nodeId)
     if (records.log.debugOn) {
       const why = info.error === undefined ? info.reason || 'orderly' : info.error.message
       records.log.debug(
@@ -312,43 +249,16 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   deliver(message: Message, subscription: Subscription): void {
-    const replay = this.#replays?.get(subscription.subscriptionId)
-    if (replay === undefined) {
-      this.#deps.topics.batches.add(this.#notifications(), message, subscription)
-      return
-    }
-    if (replay.addLive(message, this.#deps.settings.sendBufferBytesMax)) return
-    this.#closeError ??= new SlowConsumerError(
-      this.bufferedBytes,
-      'too slow for the backlog it asked for',
-    )
-    this.connection.close(1013, this.#closeError.message)
+    this.#topicSession().deliver(message, subscription)
   }
 
-  /** From now on, live messages of the subscription wait until those it missed are sent. */
-  #holdBack(subscription: Subscription, missed: Message[]): Replay {
-    const replay = new Replay(subscription, missed)
-    this.#replays ??= new Map()
-    this.#replays.set(subscription.subscriptionId, replay)
-    return replay
-  }
-
-  /** Sends missed messages as fast as the connection takes them. */
-  #continueReplay(replay: Replay): void {
-    const { subscription } = replay
-    // Ended, or replaced by a subscription of the same id.
-    if (this.#replays?.get(subscription.subscriptionId) !== replay) return
-    this.#deps.topics.batches.flush()
-    while (!replay.isDone) {
-      if (!this.connection.isOpen) return
-      if (this.connection.bufferedBytes > REPLAY_BUFFER_BYTES) {
-        this.#deps.env.timers.after(REPLAY_PAUSE_MS, () => this.#continueReplay(replay))
-        return
-      }
-      const { message, origin } = replay.next()
-      this.#notifications().send(message, subscription, origin)
-    }
-    this.#replays.delete(subscription.subscriptionId)
+  #topicSession(): TopicSession {
+    this.#topics ??= new TopicSession(this, this.#deps, {
+      send: (text) => this.#send(text),
+      refuse: (frame, error) => this.#refuseOperation(frame, error),
+      reasonOf: (error) => this.#reasonOf(error),
+    })
+    return this.#topics
   }
 
   #rpc(frame: Frame, text: string): void {
@@ -413,136 +323,6 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       this.#deps.records.counters.oversizedAnswers++
       this.#warnOnce('answer', `answer to ${this.label} left out: ${errorLine(error)}`)
     }
-  }
-
-  #publish(frame: Frame, text: string): void {
-    const { records } = this.#deps
-    const { publications } = this.#deps.topics
-    records.counters.publish++
-    try {
-      const { message, u } = decodePublish(frame, text)
-      const ack = encodeAck(u, true, null)
-      const answer = this.#agreesToBatches(frame) ? offeringBatches(ack) : ack
-      publications.publish(message, this.caller, () => this.#send(answer))
-    } catch (error) {
-      this.#refuseOperation(frame, error)
-    }
-  }
-
-  #publishBatch(frame: Frame, text: string): void {
-    const { records } = this.#deps
-    const { publications } = this.#deps.topics
-    try {
-      const { messages, u } = decodePublishBatch(frame, text)
-      const refused: RefusedRow[] = []
-      records.counters.publish += messages.length
-      publications.publishBatch(messages, this.caller, (index, error) =>
-        refused.push([index, this.#reasonOf(error)]),
-      )
-      this.#send(encodeBatchAck(u, refused))
-    } catch (error) {
-      this.#refuseOperation(frame, error)
-    }
-  }
-
-  /** Whether a frame offers batches, and the largest batch fits into a message. */
-  #agreesToBatches(frame: Frame): boolean {
-    return frame.batches === true && this.#deps.settings.clientMessageBytesMax >= BATCH_LIMIT_BYTES
-  }
-
-  #subscribe(frame: Frame, text: string): void {
-    const { fabric, records, visibility } = this.#deps
-    const { exchange } = this.#deps.topics
-    records.counters.subscribe++
-    try {
-      const { u, subscription } =
-        frame.role === 'presence-join'
-          ? decodePresenceJoin(frame, text, knownIdentity(this.#caller))
-          : decodeSubscribe(frame)
-      const outcome = exchange.subscribe(this, subscription, () => {
-        visibility.rights?.demandSubscribe(this.#caller, subscription.patterns)
-        fabric.presence.admit(subscription)
-      })
-      records.subscribed(outcome.ok)
-      if (!outcome.ok) {
-        this.#send(encodeAck(u, false, outcome.error))
-        return
-      }
-      this.#notifications().takesBatches ||= this.#agreesToBatches(frame)
-      const missed = subscription.getBacklog ? exchange.backlogFor(this, subscription) : []
-      const synced = fabric.synced()
-      if (synced === undefined) {
-        this.#send(encodeAck(u, true, null))
-        if (missed.length > 0) this.#continueReplay(this.#holdBack(subscription, missed))
-        return
-      }
-      // The client's next publication may go to another node: that must know the subscription before the answer. Live messages wait until then.
-      const replay = this.#holdBack(subscription, missed)
-      void synced.then(() => {
-        this.#send(encodeAck(u, true, null))
-        const others = fabric.backlog.ask(subscription)
-        if (others === undefined) {
-          this.#continueReplay(replay)
-          return
-        }
-        void others.then((messages) => {
-          replay.addMissed(messages)
-          this.#continueReplay(replay)
-        })
-      })
-    } catch (error) {
-      this.#refuseOperation(frame, error)
-    }
-  }
-
-  /** The acknowledgement follows the first report, which has all members. */
-  #watchPresence(frame: Frame): void {
-    const { fabric, records, visibility } = this.#deps
-    records.counters.subscribe++
-    try {
-      const { subscription_id: id, topic, u } = decodePresenceWatch(frame)
-      visibility.rights?.demandSubscribe(this.#caller, [{ pattern: topic, exact: true }])
-      const tail = notificationTail(id)
-      let isFirst = true
-      fabric.presence.watchFor(this, id, topic, (report) => {
-        this.#deps.topics.batches.flush()
-        try {
-          this.connection.send(encodeNotification(report, tail, 'live'))
-          if (isFirst) this.#send(encodeAck(u, true, null))
-        } catch (error) {
-          // A watch must have no gap. A client that reconnects asks for all members, and learns why it can not have them.
-          fabric.presence.unwatch(this, id)
-          const why = `the members of ${topic} do not fit into one message: ${errorLine(error)}`
-          if (isFirst) this.#send(encodeAck(u, false, why))
-          else this.connection.close(CLOSE_POLICY_VIOLATION, 'a change of presence is too large')
-        }
-        isFirst = false
-      })
-    } catch (error) {
-      this.#refuseOperation(frame, error)
-    }
-  }
-
-  #unsubscribe(frame: Frame): void {
-    const { fabric, records } = this.#deps
-    const { exchange } = this.#deps.topics
-    records.counters.unsubscribe++
-    try {
-      const { u, subscriptionId } = decodeUnsubscribe(frame)
-      const known =
-        exchange.unsubscribe(this, subscriptionId) || fabric.presence.unwatch(this, subscriptionId)
-      this.#replays?.delete(subscriptionId)
-      this.#send(encodeAck(u, known, null))
-      this.#notifier?.forget(subscriptionId)
-      records.subscribed(known)
-    } catch (error) {
-      this.#refuseOperation(frame, error)
-    }
-  }
-
-  #notifications(): Notifier {
-    this.#notifier ??= new Notifier(this.connection, this.#deps.records)
-    return this.#notifier
   }
 
   #unknownRole(frame: Frame): void {

@@ -177,7 +177,7 @@ export class NodeHost {
   }
 
   /** From now on, calls and publications reach other nodes. */
-  join(functions: FabricFunctions, pubsub: Pick<PubsubForwarding, 'published' | 'together'>): void {
+  join(functions: FabricFunctions, pubsub: Pick<PubsubForwarding, 'published' | 'batched'>): void {
     this.placement.join(functions)
     this.publications.join(pubsub)
   }

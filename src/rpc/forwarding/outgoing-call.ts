@@ -1,13 +1,17 @@
 /** One command that is sent to the nodes that may run it, one after another, until one has answered. */
 import type { DeadlineHandle, MapHandle, TraceSpan } from '../../base/index.ts'
 import type { Plan } from '../../fabric/index.ts'
-import { type BundledRequest, type Command, encodeJson, RawJson } from '../../wire/index.ts'
+import {
+  type BundledRequest,
+  type Command,
+  encodeJson,
+  NO_KWARGS,
+  RawJson,
+} from '../../wire/index.ts'
 import type { RunningCall } from '../call.ts'
 import { hasNoKeys } from '../functions/parameters.ts'
 import type { RemoteOutcome } from './command-targets.ts'
 import type { PartialResultReceiver } from './remote-partial-results.ts'
-
-const NO_KWARGS = new RawJson('{}')
 
 /** The state of the call; outgoing-calls.ts changes it. */
 export class OutgoingCall {

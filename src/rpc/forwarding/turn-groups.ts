@@ -1,9 +1,6 @@
-/**
- * Collects items of one turn of the event loop that have something in common, and sends them together when the turn ends.
- *
- * A sender of single items does not wait for others: the first item of a turn is sent at once, unless the previous turn had several. The turn ends
- * with its microtasks, so it is the same in a simulation as on sockets.
- */
+/** Collects items of one turn of the event loop that have something in common, and sends them together when the turn ends. */
+import { TurnCounter } from '../../base/index.ts'
+
 export interface TurnGroupsOptions<C, I> {
   /** Whether two items may share a group. */
   isSame(a: C, b: C): boolean
@@ -30,11 +27,7 @@ interface Group<C, I> {
 export class TurnGroups<C, I> {
   readonly #options: TurnGroupsOptions<C, I>
   #open: Group<C, I>[] = []
-  #isTurnOpen = false
-  /** Items of this turn. */
-  #added = 0
-  /** The last turn had at most one item. */
-  #wasIdle = true
+  readonly #turn = new TurnCounter(() => this.flush())
 
   constructor(options: TurnGroupsOptions<C, I>) {
     this.#options = options
@@ -42,13 +35,8 @@ export class TurnGroups<C, I> {
 
   /** @param characters approximate size that the item adds to its group */
   add(common: C, item: I, characters: number): void {
-    if (!this.#isTurnOpen) {
-      this.#isTurnOpen = true
-      queueMicrotask(this.#endTurn)
-    }
-    this.#added++
     const { isSame, send } = this.#options
-    if (this.#added === 1 && this.#wasIdle) return send(common, [item])
+    if (this.#turn.add()) return send(common, [item])
     let group = this.#open.find((one) => isSame(one.common, common))
     if (group === undefined) {
       if (this.#open.length === GROUPS_MAX) this.flush()
@@ -68,12 +56,5 @@ export class TurnGroups<C, I> {
     if (groups.length === 0) return
     this.#open = []
     for (const { common, items } of groups) this.#options.send(common, items)
-  }
-
-  readonly #endTurn = (): void => {
-    this.#isTurnOpen = false
-    this.#wasIdle = this.#added <= 1
-    this.#added = 0
-    this.flush()
   }
 }

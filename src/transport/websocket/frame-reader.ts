@@ -62,7 +62,7 @@ export function readAheadOf(receiver: LibraryReceiver, sink: MessageSink): void 
   receiver.consume = consume
 }
 
-/** Unmasks the payloads that the library collects, five times as fast as the library would. */
+/** Unmasks the payloads that the library collects, a word at a time. */
 function consume(this: LibraryReceiver, length: number): Buffer {
   const bytes = (Object.getPrototypeOf(this) as LibraryReceiver).consume.call(this, length)
   if (this._state === AWAITS_PAYLOAD && this._masked) {

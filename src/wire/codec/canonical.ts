@@ -4,7 +4,8 @@
  * Keys sorted by code point at every level, no blanks, everything outside printable ASCII as `\uXXXX`. Integers print as digits, floats as
  * {@link canonicalFloat}; a float without fraction is given as `float(1)`, since a JavaScript number does not show the difference.
  */
-import { isPlainText, RawJson, scanArray, scanObject, valueText } from './json.ts'
+import { isPlainText, RawJson } from './json.ts'
+import { scanArray, scanObject, valueText } from './json-scan.ts'
 
 /** @throws TypeError for values without a JSON form */
 export function canonicalJson(value: unknown): string {

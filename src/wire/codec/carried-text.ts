@@ -3,7 +3,8 @@
  * in it, for half a character, a number beyond a double or very deep nesting. So the first node that receives such a text repairs or refuses it.
  */
 import { FrameError } from '../errors.ts'
-import { isLossy, JSON_DEPTH_MAX, RawJson, scanArray, scanObject, skipString } from './json.ts'
+import { isLossy, JSON_DEPTH_MAX, RawJson } from './json.ts'
+import { scanArray, scanObject, skipString } from './json-scan.ts'
 
 /**
  * A value of a parsed frame that will be passed on: the value itself if a round trip is faithful, else its slice of the frame.

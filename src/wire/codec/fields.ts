@@ -14,16 +14,8 @@ import { type TObject, type TSchema, Type } from 'typebox'
 import { copiedText, isObject, type VectorClock } from '../../base/index.ts'
 import { FrameError } from '../errors.ts'
 import { compareCodePoints } from './canonical.ts'
-import {
-  encodeJson,
-  floatText,
-  isLossy,
-  memberStarts,
-  RawJson,
-  scanArray,
-  scanObject,
-  valueText,
-} from './json.ts'
+import { encodeJson, floatText, isLossy, RawJson } from './json.ts'
+import { memberStarts, scanArray, scanObject, valueText } from './json-scan.ts'
 
 /** The reader's context besides the value. */
 export interface Reading {

@@ -13,12 +13,8 @@ import {
   mayBeLossy,
   parseJson,
   RawJson,
-  replaceStrings,
-  scanArray,
-  scanObject,
-  sliceAt,
-  valueText,
 } from './json.ts'
+import { replaceStrings, scanArray, scanObject, sliceAt, valueText } from './json-scan.ts'
 
 /** Strings that scanners stumble over: quotes, backslashes, brackets, numbers with fractions, keys of prototypes. */
 const awkward = fc.oneof(

@@ -5,16 +5,8 @@
  * scanFabricFrame} reads a frame's text once, and {@link spliceFabricFrame} puts other headers into it.
  */
 
-import {
-  floatText,
-  listText,
-  memberStarts,
-  quoted,
-  quotedOrNull,
-  RawJson,
-  skipSpace,
-  valueText,
-} from '../codec/json.ts'
+import { floatText, listText, quoted, quotedOrNull, RawJson } from '../codec/json.ts'
+import { memberStarts, skipSpace, valueText } from '../codec/json-scan.ts'
 import { OutboundFrame } from '../codec/outbound.ts'
 import { errorLine } from '../errors.ts'
 

@@ -12,7 +12,7 @@
  */
 import { type TSchema, Type } from 'typebox'
 import * as t from '../codec/fields.ts'
-import { scanArray } from '../codec/json.ts'
+import { scanArray } from '../codec/json-scan.ts'
 import { FrameError } from '../errors.ts'
 import {
   cacheProfileEntry,

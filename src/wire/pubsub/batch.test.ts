@@ -43,7 +43,7 @@ describe('a batch of publications', () => {
     fc.assert(
       fc.property(anyMessages, (messages) => {
         const expected = messages.map((parts) => ({ trace: undefined, ...alone(parts) }))
-        expect(read(encodePublishBatch('1', messages))).toMatchObject(expected)
+        expect(read(encodePublishBatch('1', messages)).map((one) => ({ ...one }))).toEqual(expected)
       }),
     )
   })

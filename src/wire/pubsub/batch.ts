@@ -1,7 +1,8 @@
 /** The node's half of batches, which batch-client.ts describes. */
 import { copiedText } from '../../base/index.ts'
 import { wholeCharacters } from '../codec/carried-text.ts'
-import { encodeJson, quoted, scanObject } from '../codec/json.ts'
+import { encodeJson, quoted } from '../codec/json.ts'
+import { memberStarts, scanObject } from '../codec/json-scan.ts'
 import { FrameError } from '../errors.ts'
 import type { Frame } from '../frame.ts'
 import {
@@ -33,17 +34,8 @@ export function decodePublishBatch({ rows, u }: Frame, given: string): PublishBa
   if (given.length > BATCH_LIMIT_BYTES)
     throw new FrameError('', `a batch must have at most ${BATCH_LIMIT_BYTES} characters in all`)
   const text = wholeCharacters(given)
-  const reader = new RowReader(text, rowsStart(text))
+  const reader = new RowReader(text, memberStarts(text, 0).get('rows') ?? 0)
   return { u, messages: rows.map((row, index) => reader.read(row, index)) }
-}
-
-/** Of a repeated key the last, which is the one that was parsed. */
-function rowsStart(text: string): number {
-  let at = 0
-  scanObject(text, 0, (key, start) => {
-    if (key === 'rows') at = start
-  })
-  return at
 }
 
 /** The node has published all messages of the batch, except those in `refused`. */

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ackFrame, notificationFrame } from '../../../test/support/answer-frames.ts'
-import { encodeJson, sliceAt } from '../codec/json.ts'
+import { encodeJson } from '../codec/json.ts'
+import { sliceAt } from '../codec/json-scan.ts'
 import {
   decodePublish,
   decodeSubscribe,

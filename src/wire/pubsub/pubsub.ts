@@ -7,7 +7,8 @@
 import { Type } from 'typebox'
 import { copiedText, type TraceContext } from '../../base/index.ts'
 import { refuseUnfit, wholeCharacters } from '../codec/carried-text.ts'
-import { encodeJson, floatText, memberStarts, scanObject } from '../codec/json.ts'
+import { encodeJson, floatText } from '../codec/json.ts'
+import { memberStarts, scanObject } from '../codec/json-scan.ts'
 import { CorrelationId, FreeObject, frameSchema, Maybe, Name } from '../codec/schema.ts'
 import { traceContextOf } from '../trace-context.ts'
 

@@ -1,7 +1,7 @@
 /** Turns the rows of a batch (batch-client.ts) into complete messages. Payloads and headers stay the text they arrived in. */
 import { copiedText, type TraceContext } from '../../base/index.ts'
 import { refuseUnfit } from '../codec/carried-text.ts'
-import { skipSpace, skipValue } from '../codec/json.ts'
+import { skipSpace, skipValue } from '../codec/json-scan.ts'
 import { FrameError } from '../errors.ts'
 import { traceContextOf } from '../trace-context.ts'
 import type { Message } from './pubsub.ts'
@@ -13,7 +13,10 @@ import {
   NO_HEADERS_TEXT,
 } from './pubsub-client.ts'
 
-/** A message that came as a row. It knows its parts, so it becomes a row again without a search. Only its reader sets them. */
+/**
+ * A message that came as a row. It knows its parts, so it becomes a row again without a search. They are private, because hooks of programs get
+ * the message, and may copy or print it. Only its reader fills it.
+ */
 export class RowMessage implements Message, MessageParts {
   topic = ''
   timestamp = Number.NaN
@@ -21,9 +24,27 @@ export class RowMessage implements Message, MessageParts {
   publisher = ''
   text = ''
   trace: TraceContext | undefined
-  idText = ''
-  payloadText = ''
-  headersText = NO_HEADERS_TEXT
+  #idText = ''
+  #payloadText = ''
+  #headersText = NO_HEADERS_TEXT
+
+  get idText(): string {
+    return this.#idText
+  }
+
+  get payloadText(): string {
+    return this.#payloadText
+  }
+
+  get headersText(): string {
+    return this.#headersText
+  }
+
+  setParts(idText: string, payloadText: string, headersText: string): void {
+    this.#idText = idText
+    this.#payloadText = payloadText
+    this.#headersText = headersText
+  }
 }
 
 const ROW_FORM = 'must be [message_id, payload, timestamp, topic, publisher, headers]'
@@ -120,15 +141,17 @@ export class RowReader {
     if (headersText !== NO_HEADERS_TEXT) {
       const { traceparent, tracestate } = row[5] as Readonly<Record<string, unknown>>
       message.trace = traceContextOf({ traceparent, tracestate })
-      message.headersText = copiedText(headersText)
       end = afterId(message.publisher, headersText)
     }
     const text = copiedText(`${this.#beforePayload}${payloadText}${this.#beforeId}${idText}${end}`)
     const payloadAt = this.#beforePayload.length
     const idEnd = text.length - end.length
     message.text = text
-    message.idText = text.slice(idEnd - idText.length, idEnd)
-    message.payloadText = text.slice(payloadAt, payloadAt + payloadText.length)
+    message.setParts(
+      text.slice(idEnd - idText.length, idEnd),
+      text.slice(payloadAt, payloadAt + payloadText.length),
+      headersText === NO_HEADERS_TEXT ? NO_HEADERS_TEXT : copiedText(headersText),
+    )
     return message
   }
 }

@@ -153,6 +153,7 @@ function readBundledRequest(reader: LayoutReader): BundledRequest {
   reader.pass(',"deadline_ms":')
   const deadline_ms = reader.wholeOrNull() ?? 0
   reader.pass('}')
+  // Member by member: V8 copies a spread with a further member slowly.
   const { args, command, function_id, kwargs, request_id, resources, version_constraint } = asked
   return {
     request_id,

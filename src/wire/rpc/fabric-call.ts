@@ -100,7 +100,7 @@ export type Answered = Pick<FabricRpcResponse, 'request_id' | 'success' | 'resul
 /** How most requests continue after their arguments. */
 const POSITIONAL_ONLY =
   /,"kwargs":\{\},"resources":\[\],"function_id":null,"version_constraint":null/y
-const NO_KWARGS = new RawJson('{}')
+export const NO_KWARGS = new RawJson('{}')
 const NO_RESOURCES: readonly string[] = Object.freeze([])
 
 /** Reads from the id on; its opening quote was passed. */

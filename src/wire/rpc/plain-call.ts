@@ -57,7 +57,7 @@ export function scanPlainCall(text: string): PlainCall | undefined {
   const start = valueStart(text, CALL_HEAD, CALL_TAIL, end)
   if (start === undefined) return undefined
   const argsText = text.slice(start, end)
-  // A failed parse is slow. Most other calls have one of these members after their arguments.
+  // A failed parse is slow, so this sorts out the usual calls with further members.
   if (argsText.includes(',"kwargs":') || !argsText.endsWith(']')) return undefined
   if (nestsDeeper(argsText, JSON_DEPTH_MAX)) return undefined
   const args = parsed(JSON.parse, argsText) as unknown[] | undefined

@@ -7,15 +7,8 @@
 import { Type } from 'typebox'
 import type { TraceContext } from '../../base/index.ts'
 import { carriedElements, carriedMembers, nestsDeeper, tooDeep } from '../codec/carried-text.ts'
-import {
-  encodeJson,
-  isLossy,
-  JSON_DEPTH_MAX,
-  mayBeLossy,
-  memberStarts,
-  quoted,
-  scanArray,
-} from '../codec/json.ts'
+import { encodeJson, isLossy, JSON_DEPTH_MAX, mayBeLossy, quoted } from '../codec/json.ts'
+import { memberStarts, scanArray } from '../codec/json-scan.ts'
 import { CorrelationId, FreeObject, frameSchema, Maybe, Name } from '../codec/schema.ts'
 import type { RpcErrorObject } from '../errors.ts'
 import { traceContextOf } from '../trace-context.ts'

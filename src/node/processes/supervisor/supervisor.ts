@@ -41,7 +41,7 @@ export interface ProcessHost {
 
 /** A process that has run this long has not failed because of its start. */
 const STABLE_MS = 10_000
-/** Failures in a row after which the supervisor gives up, while it may give up at all. */
+/** Failures in a row after which the supervisor gives up on a program that has never worked. */
 const START_ATTEMPTS = 3
 /** How long a successor may take to listen on as many ports as the process before it. */
 const LISTENING_MS = 10_000

@@ -126,7 +126,6 @@ export class Acknowledgements {
     return true
   }
 
-  /** A consumer asks for messages. */
   noteReceive(subscriberId: string): void {
     this.#receiving = subscriberId
   }

@@ -1,0 +1,243 @@
+/** Publish, subscribe and presence on one connection: carries out their frames in order, and sends the notifications. */
+import type { Subscriber } from '../../pubsub/index.ts'
+import { type Caller, knownIdentity } from '../../rpc/index.ts'
+import {
+  CLOSE_POLICY_VIOLATION,
+  type Connection,
+  SlowConsumerError,
+} from '../../transport/index.ts'
+import {
+  BATCH_LIMIT_BYTES,
+  decodePresenceJoin,
+  decodePresenceWatch,
+  decodePublish,
+  decodePublishBatch,
+  decodeSubscribe,
+  decodeUnsubscribe,
+  encodeAck,
+  encodeBatchAck,
+  encodeNotification,
+  errorLine,
+  type Frame,
+  type Message,
+  notificationTail,
+  offeringBatches,
+  type RefusedRow,
+  type Subscription,
+} from '../../wire/index.ts'
+import { Notifier } from './notifier.ts'
+import { Replay } from './replay.ts'
+import type { SessionDeps } from './session-deps.ts'
+
+/** The session that holds the subscriptions. */
+interface Owner extends Subscriber {
+  readonly connection: Connection
+  readonly caller: Caller
+  readonly bufferedBytes: number
+}
+
+/** The session's ways to answer, which count and limit errors for all its frames. */
+interface Answers {
+  send(text: string): void
+  /** Answers a frame that was not carried out. */
+  refuse(frame: Frame, error: unknown): void
+  reasonOf(error: unknown): string
+}
+
+/** A replay rests while so much is waiting in the connection, far below what makes a slow consumer, bytes. */
+const REPLAY_BUFFER_BYTES = 256 * 1024
+const REPLAY_PAUSE_MS = 5
+
+export class TopicSession {
+  /** Why this side closed the connection, where the connection itself does not know. */
+  closeError: SlowConsumerError | undefined
+  readonly #owner: Owner
+  readonly #deps: SessionDeps
+  readonly #answers: Answers
+  readonly #notifier: Notifier
+  /** By subscription id. */
+  readonly #replays = new Map<string, Replay>()
+
+  constructor(owner: Owner, deps: SessionDeps, answers: Answers) {
+    this.#owner = owner
+    this.#deps = deps
+    this.#answers = answers
+    this.#notifier = new Notifier(owner.connection, deps.records)
+  }
+
+  /** Of the live messages that wait behind a replay. */
+  get heldCharacters(): number {
+    let characters = 0
+    for (const { liveCharacters } of this.#replays.values()) characters += liveCharacters
+    return characters
+  }
+
+  publish(frame: Frame, text: string): void {
+    const { records } = this.#deps
+    const { publications } = this.#deps.topics
+    records.counters.publish++
+    try {
+      const { message, u } = decodePublish(frame, text)
+      const ack = encodeAck(u, true, null)
+      const answer = this.#agreesToBatches(frame) ? offeringBatches(ack) : ack
+      publications.publish(message, this.#owner.caller, () => this.#answers.send(answer))
+    } catch (error) {
+      this.#answers.refuse(frame, error)
+    }
+  }
+
+  publishBatch(frame: Frame, text: string): void {
+    const { records } = this.#deps
+    const { publications } = this.#deps.topics
+    try {
+      const { messages, u } = decodePublishBatch(frame, text)
+      const refused: RefusedRow[] = []
+      records.counters.publish += messages.length
+      publications.publishBatch(messages, this.#owner.caller, (index, error) =>
+        refused.push([index, this.#answers.reasonOf(error)]),
+      )
+      this.#answers.send(encodeBatchAck(u, refused))
+    } catch (error) {
+      this.#answers.refuse(frame, error)
+    }
+  }
+
+  /** Whether a frame offers batches, and the largest batch fits into a message. */
+  #agreesToBatches(frame: Frame): boolean {
+    return frame.batches === true && this.#deps.settings.clientMessageBytesMax >= BATCH_LIMIT_BYTES
+  }
+
+  subscribe(frame: Frame, text: string): void {
+    const { fabric, records, visibility } = this.#deps
+    const { exchange } = this.#deps.topics
+    records.counters.subscribe++
+    try {
+      const { u, subscription } =
+        frame.role === 'presence-join'
+          ? decodePresenceJoin(frame, text, knownIdentity(this.#owner.caller))
+          : decodeSubscribe(frame)
+      const outcome = exchange.subscribe(this.#owner, subscription, () => {
+        visibility.rights?.demandSubscribe(this.#owner.caller, subscription.patterns)
+        fabric.presence.admit(subscription)
+      })
+      records.subscribed(outcome.ok)
+      if (!outcome.ok) {
+        this.#answers.send(encodeAck(u, false, outcome.error))
+        return
+      }
+      this.#notifier.takesBatches ||= this.#agreesToBatches(frame)
+      const missed = subscription.getBacklog ? exchange.backlogFor(this.#owner, subscription) : []
+      const synced = fabric.synced()
+      if (synced === undefined) {
+        this.#answers.send(encodeAck(u, true, null))
+        if (missed.length > 0) this.#continueReplay(this.#holdBack(subscription, missed))
+        return
+      }
+      // The client's next publication may go to another node: that must know the subscription before the answer. Live messages wait until then.
+      const replay = this.#holdBack(subscription, missed)
+      void synced.then(() => {
+        this.#answers.send(encodeAck(u, true, null))
+        const others = fabric.backlog.ask(subscription)
+        if (others === undefined) {
+          this.#continueReplay(replay)
+          return
+        }
+        void others.then((messages) => {
+          replay.addMissed(messages)
+          this.#continueReplay(replay)
+        })
+      })
+    } catch (error) {
+      this.#answers.refuse(frame, error)
+    }
+  }
+
+  /** The acknowledgement follows the first report, which has all members. */
+  watchPresence(frame: Frame): void {
+    const { fabric, records, visibility } = this.#deps
+    records.counters.subscribe++
+    try {
+      const { subscription_id: id, topic, u } = decodePresenceWatch(frame)
+      visibility.rights?.demandSubscribe(this.#owner.caller, [{ pattern: topic, exact: true }])
+      const tail = notificationTail(id)
+      let isFirst = true
+      fabric.presence.watchFor(this.#owner, id, topic, (report) => {
+        this.#deps.topics.batches.flush()
+        try {
+          this.#owner.connection.send(encodeNotification(report, tail, 'live'))
+          if (isFirst) this.#answers.send(encodeAck(u, true, null))
+        } catch (error) {
+          // A watch must have no gap. A client that reconnects asks for all members, and learns why it can not have them.
+          fabric.presence.unwatch(this.#owner, id)
+          const why = `the members of ${topic} do not fit into one message: ${errorLine(error)}`
+          if (isFirst) this.#answers.send(encodeAck(u, false, why))
+          else
+            this.#owner.connection.close(
+              CLOSE_POLICY_VIOLATION,
+              'a change of presence is too large',
+            )
+        }
+        isFirst = false
+      })
+    } catch (error) {
+      this.#answers.refuse(frame, error)
+    }
+  }
+
+  unsubscribe(frame: Frame): void {
+    const { fabric, records } = this.#deps
+    const { exchange } = this.#deps.topics
+    records.counters.unsubscribe++
+    try {
+      const { u, subscriptionId } = decodeUnsubscribe(frame)
+      const known =
+        exchange.unsubscribe(this.#owner, subscriptionId) ||
+        fabric.presence.unwatch(this.#owner, subscriptionId)
+      this.#replays.delete(subscriptionId)
+      this.#answers.send(encodeAck(u, known, null))
+      this.#notifier.forget(subscriptionId)
+      records.subscribed(known)
+    } catch (error) {
+      this.#answers.refuse(frame, error)
+    }
+  }
+
+  deliver(message: Message, subscription: Subscription): void {
+    const replay = this.#replays.get(subscription.subscriptionId)
+    if (replay === undefined) {
+      this.#deps.topics.batches.add(this.#notifier, message, subscription)
+      return
+    }
+    if (replay.addLive(message, this.#deps.settings.sendBufferBytesMax)) return
+    this.closeError ??= new SlowConsumerError(
+      this.#owner.bufferedBytes,
+      'too slow for the backlog it asked for',
+    )
+    this.#owner.connection.close(1013, this.closeError.message)
+  }
+
+  /** From now on, live messages of the subscription wait until those it missed are sent. */
+  #holdBack(subscription: Subscription, missed: Message[]): Replay {
+    const replay = new Replay(subscription, missed)
+    this.#replays.set(subscription.subscriptionId, replay)
+    return replay
+  }
+
+  /** Sends missed messages as fast as the connection takes them. */
+  #continueReplay(replay: Replay): void {
+    const { subscription } = replay
+    // Ended, or replaced by a subscription of the same id.
+    if (this.#replays.get(subscription.subscriptionId) !== replay) return
+    this.#deps.topics.batches.flush()
+    while (!replay.isDone) {
+      if (!this.#owner.connection.isOpen) return
+      if (this.#owner.connection.bufferedBytes > REPLAY_BUFFER_BYTES) {
+        this.#deps.env.timers.after(REPLAY_PAUSE_MS, () => this.#continueReplay(replay))
+        return
+      }
+      const { message, origin } = replay.next()
+      this.#notifier.send(message, subscription, origin)
+    }
+    this.#replays.delete(subscription.subscriptionId)
+  }
+}
