@@ -10,7 +10,7 @@
  * ends with "0 failed".
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os'
 import path from 'node:path'
 import { compileCache, root } from './bootstrap.mjs'
@@ -212,8 +212,7 @@ function runNode(
     stdio,
     detached: process.platform !== 'win32',
   })
-  if (isLowPriority && child.pid !== undefined)
-    setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
+  if (isLowPriority && child.pid !== undefined) lowerPriority(child.pid)
   running.add(child)
   let output = ''
   const collect = (chunk: Buffer): void => {
@@ -232,6 +231,17 @@ function runNode(
     })
     child.on('close', (code) => end(code === 0))
   })
+}
+
+/** Linux may share the cores equally among sessions (autogroup, sched(7)). Each child has one, so that gets the priority too. */
+function lowerPriority(pid: number): void {
+  const priority = constants.priority.PRIORITY_BELOW_NORMAL
+  setPriority(pid, priority)
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(priority))
+  } catch {
+    // This system has no such groups, or refuses: the run only takes longer.
+  }
 }
 
 function stopChildrenOnSignal(): void {
