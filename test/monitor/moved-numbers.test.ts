@@ -51,7 +51,7 @@ describe('the numbers a node shows', () => {
 
     /** What a node concludes from how quickly it is answered: on a busy machine it may have done so before the event. */
     const wasConcludedBefore = (name: string) =>
-      (name.includes('health_status') && changed.has(name)) ||
+      (/health_status|degraded_connections/.test(name) && changed.has(name)) ||
       (name.includes('_bottlenecks[]') && seen.has(name))
 
     try {
