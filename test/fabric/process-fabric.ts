@@ -37,6 +37,7 @@ export function createProcessFabric(
 
   async function end(node: ProcessNode, signal: NodeJS.Signals): Promise<void> {
     nodes.delete(node.name)
+    if (node.child.exitCode !== null || node.child.signalCode !== null) return
     const exited = new Promise((resolve) => node.child.once('exit', resolve))
     node.child.kill(signal)
     const impatience = setTimeout(() => node.child.kill('SIGKILL'), 10_000)
@@ -116,6 +117,8 @@ function asking(child: ChildProcess): (question: Omit<Question, 'id'>) => Promis
   })
   return (question) =>
     new Promise((resolve, reject) => {
+      const status = child.signalCode ?? child.exitCode
+      if (status !== null) return reject(new Error(`the process has ended with ${status}`))
       const id = asked++
       open.set(id, { resolve, reject })
       child.send({ ...question, id })

@@ -97,6 +97,7 @@ export function describeProcesses(count: number): void {
       await elapsedUntil(async () => !(await hub.peers()).includes(frozen.url))
       for (let i = 0; i < 50; i++) expect(await hub.call('shared')).not.toBe(last)
       frozen.child.kill('SIGCONT')
+      await elapsedUntil(async () => (await frozen.peers()).includes(hub.url))
       await elapsedUntil(async () => (await hub.peers()).includes(frozen.url))
       await elapsedUntil(
         async () => (await hub.call(`own.${last}`).catch(() => undefined)) === last,
