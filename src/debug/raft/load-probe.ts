@@ -76,11 +76,13 @@ type Failure = 'superseded' | 'timeout' | 'no_leader' | 'exception'
 
 /** Two attempts at whoever leads. */
 const ATTEMPTS = 2
+/** Least time to wait for a leader. An election takes up to 4 s, and a split vote needs another. */
+const ELECTIONS_SECONDS = 20
 
 async function loadOn(lab: GroupLab, size: number, flags: LoadFlags, signal: AbortSignal) {
   await lab.start()
   const electionMs = performance.now()
-  const patienceSeconds = Math.max(10, 2 * size) * (flags.simulateXdist ? 4 : 1)
+  const patienceSeconds = Math.max(ELECTIONS_SECONDS, 2 * size) * (flags.simulateXdist ? 4 : 1)
   const first = await electedWithin(lab, patienceSeconds, signal)
   const electionSeconds = secondsSince(electionMs)
 
