@@ -221,7 +221,7 @@ export function systemRows(
           checked_at: now - 86_000,
         },
         state:
-          'can not be written: /var/lib/mpreg/ledger.sqlite can not grow, for some of its disk stays free',
+          'can not be written: /var/lib/mpreg/ledger.sqlite can not grow, because only the reserve of its disk is free',
         ...{ refused: 12, chain: `${second.cluster_id}/${second.name}` },
       }),
     ],

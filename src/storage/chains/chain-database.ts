@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { StorageError, type StorageErrorCode } from '../errors.ts'
-import { prepared, withDatabase } from '../sqlite/database.ts'
+import { isEmptyFile, prepared, withDatabase } from '../sqlite/database.ts'
 import { makeDirectory } from '../sqlite/directory-lock.ts'
 import { DatabaseSync } from '../sqlite/node-sqlite.ts'
 import { createSizeLimit } from '../sqlite/size-limit.ts'
@@ -51,7 +51,7 @@ export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions
   if (isReadOnly && !existsSync(path))
     throw new StorageError('storage_missing', `there is no file ${path}`)
   if (!isReadOnly) makeDirectory(dirname(path), 'name another place for the ledger')
-  const remark = isReadOnly ? undefined : attempt(() => repairedIndexes(path))
+  const remark = isReadOnly ? undefined : attempt(() => emptyRemark(path) ?? repairedIndexes(path))
   const db = attempt(
     () =>
       new DatabaseSync(path, {
@@ -185,7 +185,13 @@ const REMEDIES: Partial<Record<StorageErrorCode, (said: string) => string>> = {
   storage_damaged: (said) =>
     `is damaged (${said}): put a copy of it in its place. If only an index is damaged, the next start of its node repairs that`,
   storage_full: () =>
-    'can not grow, for some of its disk stays free: nothing more is put on record until the disk has more free space',
+    'can not grow, because only the reserve of its disk is free: nothing more is put on record until the disk has more free space',
+}
+
+function emptyRemark(path: string): string | undefined {
+  return isEmptyFile(path)
+    ? `${path} was empty, so the ledger begins anew. If it had records before, stop the node and put a copy in its place`
+    : undefined
 }
 
 function prepareStatements(db: DatabaseSync, path: string, isReadOnly: boolean) {

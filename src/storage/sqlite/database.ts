@@ -1,4 +1,5 @@
 /** Databases that are open for a moment, and statements by name. */
+import { statSync } from 'node:fs'
 import type { DatabaseSyncOptions, StatementSync } from 'node:sqlite'
 import { DatabaseSync } from './node-sqlite.ts'
 
@@ -14,6 +15,11 @@ export function withDatabase<T>(
   } finally {
     db.close()
   }
+}
+
+/** SQLite takes such a file for a new database. */
+export function isEmptyFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.size === 0
 }
 
 export function prepared<Name extends string>(

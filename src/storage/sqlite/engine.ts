@@ -6,9 +6,11 @@ import { networkOf } from '../disk-space.ts'
 import { isNothingToReplace, StorageError } from '../errors.ts'
 import type { NewMessage, QueueChange } from '../queue-store.ts'
 import type { Outcome, StorageRemark, StorageStatus, Stores, Synchronous } from '../storage.ts'
+import { isEmptyFile } from './database.ts'
 import { lockDirectory, makeDirectory } from './directory-lock.ts'
 import { bringUpToDate, readIndexes } from './format.ts'
 import { createKeyValueTable } from './key-value-table.ts'
+import { damageOfLog, keepLog } from './log-damage.ts'
 import { createLogTable } from './log-table.ts'
 import { DatabaseSync } from './node-sqlite.ts'
 import { importedBeside } from './python-import.ts'
@@ -231,8 +233,12 @@ function openFile(options: SqliteOptions) {
     unlock = lockDirectory(directory, node)
     path = importedBeside(path)
     if (existsSync(restoredCopy(path))) placeRestored(path)
+    const loss = silentLoss(path)
+    if (loss !== undefined) remarks.push(loss)
     if (hasNotedDamage(path)) repair()
     const tables = opened()
+    // The frames behind a gap would be reported again after the next kill.
+    if (loss !== undefined) tables.db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
     const close = (): void => {
       tables.db.close()
       unlock()
@@ -241,6 +247,24 @@ function openFile(options: SqliteOptions) {
   } catch (error) {
     unlock()
     throw storageError(error, path)
+  }
+}
+
+/** What SQLite opens without an error, though data may be gone. */
+function silentLoss(path: string): StorageRemark | undefined {
+  const remedy = 'stop the node and restore a backup with mpreg storage restore'
+  if (isEmptyFile(path)) {
+    // A first start that was killed leaves the same, so the node must still start.
+    const text = `${path} was empty, so the node begins with nothing. If it has stored data before, ${remedy}`
+    return { level: 'warn', text }
+  }
+  const damage = damageOfLog(path)
+  if (damage === undefined) return undefined
+  const kept = keepLog(path)
+  const copy = kept === undefined ? '' : ` A copy of the log is ${kept}.`
+  return {
+    level: 'error',
+    text: `${damage}. A power cut or a failing disk does that.${copy} The node goes on without them; send them again, or ${remedy}`,
   }
 }
 

@@ -77,7 +77,9 @@ export function checkFormat(db: DatabaseSync, path: string): number {
   if (format === FORMATS.length) return format
   throw new StorageError(
     'storage_damaged',
-    `${path} has ${format === 0 ? 'nothing in it' : `format ${format}`}: start its node once, then try again`,
+    format === 0
+      ? `${path} has nothing in it. If its node has stored data, that is lost: restore a backup with mpreg storage restore. Otherwise start the node once, then try again`
+      : `${path} has format ${format}: start its node once, then try again`,
   )
 }
 

@@ -9,6 +9,7 @@ import { journalsOf } from '../journal/place.ts'
 import { withDatabase } from './database.ts'
 import { lockDirectory, makeDirectory, ownerOf } from './directory-lock.ts'
 import { checkFormat } from './format.ts'
+import { damageOfLog } from './log-damage.ts'
 import { hasNotedDamage, repairDatabase, repairedText } from './repair.ts'
 import { placeRestored, restoredCopy } from './restored.ts'
 import { CORRUPT, primaryCode, storageError } from './sqlite-error.ts'
@@ -71,10 +72,13 @@ export function verifyDatabase(path: string): string[] {
     checkFormat(db, path)
     const structure = damagedPages(db)
     const found = structure.length > 0 ? [...structure, REPAIR] : damagedTexts(db)
+    const gap = damageOfLog(path)
+    if (gap !== undefined) found.push(`${gap}. ${WITHOUT_LOG}`)
     return [...found, ...journalsOf(path).flatMap(damageIn)]
   })
 }
 
+const WITHOUT_LOG = 'Start the node to go on without them, or run mpreg storage restore'
 const REPAIR =
   'Stop the node and run mpreg storage repair: it copies what can be read into a new file, and says what is lost'
 
@@ -230,7 +234,9 @@ function checkExists(path: string): void {
 function reading<T>(path: string, read: (db: DatabaseSync) => T): T {
   checkExists(path)
   try {
-    return withDatabase(path, read, { timeout: PATIENCE_MS })
+    // A connection that may write removes the log when it closes, and the node could not report the loss.
+    const readOnly = damageOfLog(path) !== undefined
+    return withDatabase(path, read, { readOnly, timeout: PATIENCE_MS })
   } catch (error) {
     throw storageError(error, path)
   }

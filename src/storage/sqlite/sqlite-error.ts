@@ -61,13 +61,13 @@ const notWritable: Trouble = (said) => [
 const TROUBLES: Readonly<Record<number, Trouble>> = {
   [FULL]: () => [
     'storage_full',
-    'is full, for some of its disk stays free: nothing new is stored until messages are consumed or removed, or the disk has more free space',
+    'is full, because only the reserve of its disk is free: nothing new is stored until messages are consumed or removed, or the disk has more free space',
   ],
   [READONLY]: notWritable,
   [CANTOPEN]: notWritable,
   [NOTADB]: () => [
     'storage_foreign',
-    'is no SQLite database; it was left as it is: move it away, or name another directory with --persistence-dir',
+    'is no SQLite database; it was left as it is. If it was the storage of this node, its header is damaged: restore a backup with mpreg storage restore. Otherwise move it away, or name another directory with --persistence-dir',
   ],
   [CORRUPT]: (said) => [
     'storage_damaged',
