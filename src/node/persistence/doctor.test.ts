@@ -70,6 +70,17 @@ describe('the doctor on storage', () => {
     expect(found).toMatchObject([{ severity: 'critical', code: 'storage_full' }])
   })
 
+  it.each([
+    ['a drained file', 72e6, /fit into the 5\.9 MB that are free/, /^Free space .* larger one\.$/],
+    ['a disk below the reserve', 4e6, /is full/, /smaller than what nodes leave free/],
+  ])('gives advice that fits %s', (_name, bytes, summary, remedy) => {
+    const disk = { bytes, free_bytes: Math.max(0, bytes - 6e6), kept_free_bytes: 67e6 }
+    const nodes = [{ node_id: 'a', storage: { path: '/state', bytes: 1e5, bytes_max: 6e6, disk } }]
+    const [found] = storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>)
+    expect(found?.summary).toMatch(summary)
+    expect(found?.remedy).toMatch(remedy)
+  })
+
   it('takes a disk that is full, free and full again for a new problem', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const book = new ProblemBook(env)

@@ -50,9 +50,24 @@ export function isStorageFull(storage: StorageFacts): boolean {
 const isFilling = (storage: StorageFacts): boolean =>
   storage.bytes / storage.bytes_max >= FILLING_SHARE || isDiskFull(storage)
 
-/** Most of the disk is taken by other files. */
-const isOfOthers = ({ bytes, disk }: StorageFacts): boolean =>
-  disk !== undefined && bytes < (disk.bytes - disk.free_bytes) / 2
+function fullSummary({ bytes, bytes_max: max, node }: NodeStorageFacts): string {
+  return bytes / max >= FULL_SHARE
+    ? `The disk of node ${node} is full: its storage rejects new messages and records.`
+    : `The disk of node ${node} is full: its storage can not grow, and rejects what does not fit into the ${megabytes(max - bytes)} that are free in its file.`
+}
+
+function fullRemedy(storage: StorageFacts): string {
+  const { bytes, bytes_max: max, disk, path } = storage
+  if (disk !== undefined && disk.bytes <= disk.kept_free_bytes)
+    return `Move ${path} to a larger disk: this one is smaller than what nodes leave free.`
+  // On a full disk, the limit is the size of the file, which stays when messages are consumed.
+  const fileBytes = isDiskFull(storage) ? max : bytes
+  if (disk !== undefined && fileBytes < (disk.bytes - disk.free_bytes) / 2)
+    return `Free space on the disk of ${path}: most of it is taken by other files.`
+  return bytes / max < FILLING_SHARE
+    ? `Free space on the disk of ${path}, or move it to a larger one.`
+    : `Start more consumers for the queues with the most messages, or free space on the disk of ${path}.`
+}
 
 export const storageDoctor = doctorOf(facts, [
   rule({
@@ -81,17 +96,14 @@ export const storageDoctor = doctorOf(facts, [
     subject: ({ path }) => path,
     // A disk that was free in between is full anew.
     since: ({ full_since: since }) => since,
-    summary: ({ bytes, bytes_max: max, isFull, node }) =>
-      isFull
-        ? `The disk of node ${node} is full: its storage rejects new messages and records.`
-        : `The disk of node ${node} has room for only ${megabytes(max - bytes)} more. When it is full, queues reject messages.`,
+    summary: (storage) =>
+      storage.isFull
+        ? fullSummary(storage)
+        : `The disk of node ${storage.node} has room for only ${megabytes(storage.bytes_max - storage.bytes)} more. When it is full, queues reject messages.`,
     evidence: ({ bytes, bytes_max: max, disk, node, path }) => [
       `${node}: ${megabytes(bytes)} of at most ${megabytes(max)} are in use in ${path}${freeText(disk)}`,
     ],
-    remedy: (storage) =>
-      isOfOthers(storage)
-        ? `Free space on the disk of ${storage.path}: most of it is taken by other files.`
-        : `Start more consumers for the queues with the most messages, or free space on the disk of ${storage.path}.`,
+    remedy: fullRemedy,
     command: ({ path }) => commands.storageInfo(path),
     machine: ({ node }) => node,
     nodes: ({ node }) => [node],
