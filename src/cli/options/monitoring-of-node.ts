@@ -70,7 +70,7 @@ async function ask(url: string, timeoutMs: number, source: string): Promise<Answ
     const known = others.length === 0 ? '' : `, such as ${others.join(', ')}`
     const advice = needsToken
       ? '. Set MPREG_TOKEN to a token of the node'
-      : `. Any other node of its fabric can be asked in its place${known}`
+      : `. Start it if it has stopped. Any other node of its fabric can be asked in its place${known}`
     throw failure(
       `${source}${url}${source === '' ? '' : ','}`,
       `cannot be asked for the address of its monitoring service: ${(error as Error).message}${advice}`,
