@@ -95,7 +95,7 @@ async function startPublications(checkout: string, seconds: number): Promise<Con
     [node, clients],
     seconds,
     async (length) =>
-      (await clients.ask('deliveries', { seconds: length, inFlight: 16 })) / SUBSCRIBERS,
+      (await clients.ask('deliveries', { seconds: length, inFlight: 64 })) / SUBSCRIBERS,
   )
 }
 
