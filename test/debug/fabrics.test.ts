@@ -225,7 +225,8 @@ describe('questions about services', { concurrent: true }, () => {
   })
 })
 
-describe('the fabric lab', { concurrent: true }, () => {
+// After the others: in one event loop with their nodes, a busy machine breaks its links, and a change then waits for the next comparison of caches.
+describe('the fabric lab', () => {
   it.each(['memory', 'ports', 'replication'])('measures %s', async (scenario) => {
     const { exitCode, report } = await useTool(fabricLab, { scenario, nodes: 2 })
     expect({ exitCode, report }).toMatchObject({

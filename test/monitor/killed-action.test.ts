@@ -13,6 +13,8 @@ interface Answer {
 
 const SOURCES = new URL('../../src/index.ts', import.meta.url).href
 const TOKEN = 'operators-only'
+/** Elm keeps dialling the port of the killed node, which a node of another test may get: that one must not join. */
+const CLUSTER = `killed-action-${process.pid}`
 const MESSAGES = 300
 /** That the other queue takes before the node is killed. */
 const ACCEPTED = 50
@@ -27,7 +29,7 @@ afterEach(async () => {
 it('has done it once when it is back, which the record says, and so does the first answer', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-killed-'))
   stops.push(async () => rmSync(dataDir, { recursive: true, force: true }))
-  const elm = await startMonitored({ name: 'elm', enableDefaultQueue: true })
+  const elm = await startMonitored({ name: 'elm', clusterId: CLUSTER, enableDefaultQueue: true })
   stops.push(() => elm.stop())
   elm.node.queues?.create('letters')
   const letters = elm.node.queues?.get('letters')
@@ -37,6 +39,7 @@ it('has done it once when it is back, which the record says, and so does the fir
     port: 0,
     monitoringPort: 0,
     name: 'oak',
+    clusterId: CLUSTER,
     peers: [elm.node.url],
     mgmtEnabled: true,
     monitoringToken: TOKEN,
