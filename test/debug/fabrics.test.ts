@@ -225,7 +225,7 @@ describe('questions about services', { concurrent: true }, () => {
   })
 })
 
-// After the others: in one event loop with their nodes, a busy machine breaks its links, and a change then waits for the next comparison of caches.
+// Not concurrent: it waits 60 s at most for a change, and the large fabrics above can starve this event loop on a busy machine.
 describe('the fabric lab', () => {
   it.each(['memory', 'ports', 'replication'])('measures %s', async (scenario) => {
     const { exitCode, report } = await useTool(fabricLab, { scenario, nodes: 2 })

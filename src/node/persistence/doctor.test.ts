@@ -70,15 +70,25 @@ describe('the doctor on storage', () => {
     expect(found).toMatchObject([{ severity: 'critical', code: 'storage_full' }])
   })
 
-  it.each([
-    ['a drained file', 72e6, /fit into the 5\.9 MB that are free/, /^Free space .* larger one\.$/],
-    ['a disk below the reserve', 4e6, /is full/, /smaller than what nodes leave free/],
-  ])('gives advice that fits %s', (_name, bytes, summary, remedy) => {
-    const disk = { bytes, free_bytes: Math.max(0, bytes - 6e6), kept_free_bytes: 67e6 }
-    const nodes = [{ node_id: 'a', storage: { path: '/state', bytes: 1e5, bytes_max: 6e6, disk } }]
-    const [found] = storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>)
-    expect(found?.summary).toMatch(summary)
-    expect(found?.remedy).toMatch(remedy)
+  const findingOn = (diskBytes: number, fileBytes: number) => {
+    const disk = { bytes: diskBytes, free_bytes: diskBytes - fileBytes, kept_free_bytes: 67e6 }
+    const storage = { path: '/state', bytes: 1e5, bytes_max: fileBytes, disk }
+    const exam = { nodes: [{ node_id: 'a', storage }] }
+    return storageDoctor.examine(exam as unknown as Examination<StorageNodeFacts>)[0]
+  }
+
+  it('names the room in a drained file, and blames neither consumers nor other files', () => {
+    expect(findingOn(72e6, 6e6)).toMatchObject({
+      summary: expect.stringContaining('fit into the 5.9 MB that are free'),
+      remedy: 'Free space on the disk of /state, or move it to a larger one.',
+    })
+  })
+
+  it('asks for a larger disk if this one is smaller than the reserve', () => {
+    expect(findingOn(4e6, 1e5)).toMatchObject({
+      summary: expect.stringContaining('rejects new messages'),
+      remedy: expect.stringContaining('smaller than what nodes leave free'),
+    })
   })
 
   it('takes a disk that is full, free and full again for a new problem', async () => {

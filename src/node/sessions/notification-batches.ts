@@ -1,9 +1,8 @@
 /**
  * Collects the notifications of one turn for subscribers that take batches, over all sessions of a node.
  *
- * A single publication does not wait. Subscribers that get the same
- * messages share one encoding of them. Sessions call {@link NotificationBatches.flush} before they send anything else, so no answer or
- * acknowledgement overtakes a notification.
+ * A single publication does not wait. Subscribers that get the same messages share one encoding of them. Sessions call
+ * {@link NotificationBatches.flush} before they send anything else, so no answer or acknowledgement overtakes a notification.
  */
 import { TurnCounter } from '../../base/index.ts'
 import { type Message, notificationRows, type Subscription } from '../../wire/index.ts'

@@ -1,6 +1,8 @@
 /** Makes a new file of a ledger whose index is damaged. A ledger with a gap proves nothing, so it is not repaired if a single row can not be read. */
+
 import { constants, copyFileSync, renameSync, rmSync } from 'node:fs'
 import type { DatabaseSync } from 'node:sqlite'
+import { datedPath } from '../dated-path.ts'
 import { withDatabase } from '../sqlite/database.ts'
 import { copyReadable } from '../sqlite/readable-rows.ts'
 
@@ -19,7 +21,7 @@ export function repairChainFile(
     // Python programs may have it open too: none writes while it is copied.
     source.exec('BEGIN EXCLUSIVE')
     if (!withDatabase(unfinished, (target) => isCopied(source, target, tables))) return undefined
-    const kept = `${path}.damaged.${new Date().toISOString().replaceAll(':', '-')}`
+    const kept = datedPath(path, 'damaged')
     copyFileSync(path, kept, constants.COPYFILE_FICLONE)
     // At no moment is there no ledger, for its node would begin another one.
     renameSync(unfinished, path)

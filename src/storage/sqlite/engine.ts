@@ -10,7 +10,6 @@ import { isEmptyFile } from './database.ts'
 import { lockDirectory, makeDirectory } from './directory-lock.ts'
 import { bringUpToDate, readIndexes } from './format.ts'
 import { createKeyValueTable } from './key-value-table.ts'
-import { damageOfLog, keepLog } from './log-damage.ts'
 import { createLogTable } from './log-table.ts'
 import { DatabaseSync } from './node-sqlite.ts'
 import { importedBeside } from './python-import.ts'
@@ -19,6 +18,7 @@ import { hasNotedDamage, noteDamage, repairDatabase, repairedText } from './repa
 import { placeRestored, restoredCopy } from './restored.ts'
 import { createSizeLimit } from './size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from './sqlite-error.ts'
+import { keepWal, walDamage } from './wal-damage.ts'
 import { syncLog, WriteBack } from './write-back.ts'
 
 export interface SqliteOptions {
@@ -258,9 +258,9 @@ function silentLoss(path: string): StorageRemark | undefined {
     const text = `${path} was empty, so the node begins with nothing. If it has stored data before, ${remedy}`
     return { level: 'warn', text }
   }
-  const damage = damageOfLog(path)
+  const damage = walDamage(path)
   if (damage === undefined) return undefined
-  const kept = keepLog(path)
+  const kept = keepWal(path)
   const copy = kept === undefined ? '' : ` A copy of the log is ${kept}.`
   return {
     level: 'error',

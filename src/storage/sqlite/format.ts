@@ -4,7 +4,9 @@
  * The file's own header says what it is: `application_id` that it is ours, `user_version` its format. A format never changes once it is
  * released: a change is a further entry of {@link FORMATS}.
  */
+
 import type { DatabaseSync } from 'node:sqlite'
+import { datedPath } from '../dated-path.ts'
 import { StorageError } from '../errors.ts'
 
 /** Turns the format before into this one. */
@@ -57,7 +59,7 @@ export function bringUpToDate(
   const format = formatOf(db, path)
   if (format === formats.length) return
   if (format > formats.length) throw newer(path, format, formats.length)
-  if (format > 0) db.prepare('VACUUM INTO ?').run(copyPath(path, format))
+  if (format > 0) db.prepare('VACUUM INTO ?').run(datedPath(path, `format-${format}`))
   db.exec('BEGIN IMMEDIATE')
   try {
     for (const migrate of formats.slice(format)) migrate(db)
@@ -112,8 +114,4 @@ function formatOf(db: DatabaseSync, path: string): number {
     'storage_foreign',
     `${path} is a database of another program; it was left as it is: move it away, or name another directory with --persistence-dir`,
   )
-}
-
-function copyPath(path: string, format: number): string {
-  return `${path}.format-${format}.${new Date().toISOString().replaceAll(':', '-')}`
 }

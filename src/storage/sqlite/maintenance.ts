@@ -9,10 +9,10 @@ import { journalsOf } from '../journal/place.ts'
 import { withDatabase } from './database.ts'
 import { lockDirectory, makeDirectory, ownerOf } from './directory-lock.ts'
 import { checkFormat } from './format.ts'
-import { damageOfLog } from './log-damage.ts'
 import { hasNotedDamage, repairDatabase, repairedText } from './repair.ts'
 import { placeRestored, restoredCopy } from './restored.ts'
 import { CORRUPT, primaryCode, storageError } from './sqlite-error.ts'
+import { walDamage } from './wal-damage.ts'
 
 export type StorageReport = ReturnType<typeof inspectDatabase>
 
@@ -68,17 +68,16 @@ function diskReport(folder: string) {
 
 /** Reads all of it. @returns what is wrong. @throws StorageError when it can not even be opened */
 export function verifyDatabase(path: string): string[] {
-  return reading(path, (db) => {
+  return reading(path, (db, gap) => {
     checkFormat(db, path)
     const structure = damagedPages(db)
     const found = structure.length > 0 ? [...structure, REPAIR] : damagedTexts(db)
-    const gap = damageOfLog(path)
-    if (gap !== undefined) found.push(`${gap}. ${WITHOUT_LOG}`)
+    if (gap !== undefined) found.push(`${gap}. ${AFTER_WAL_DAMAGE}`)
     return [...found, ...journalsOf(path).flatMap(damageIn)]
   })
 }
 
-const WITHOUT_LOG = 'Start the node to go on without them, or run mpreg storage restore'
+const AFTER_WAL_DAMAGE = 'Start the node to go on without them, or run mpreg storage restore'
 const REPAIR =
   'Stop the node and run mpreg storage repair: it copies what can be read into a new file, and says what is lost'
 
@@ -231,12 +230,14 @@ function checkExists(path: string): void {
   )
 }
 
-function reading<T>(path: string, read: (db: DatabaseSync) => T): T {
+/** @param read also gets the damage of the write-ahead log, if it has any */
+function reading<T>(path: string, read: (db: DatabaseSync, gap: string | undefined) => T): T {
   checkExists(path)
   try {
+    const gap = walDamage(path)
     // A connection that may write removes the log when it closes, and the node could not report the loss.
-    const readOnly = damageOfLog(path) !== undefined
-    return withDatabase(path, read, { readOnly, timeout: PATIENCE_MS })
+    const readOnly = gap !== undefined
+    return withDatabase(path, (db) => read(db, gap), { readOnly, timeout: PATIENCE_MS })
   } catch (error) {
     throw storageError(error, path)
   }

@@ -2,7 +2,9 @@
  * Finds damage in the middle of a write-ahead log. SQLite takes the first frame with a wrong checksum for the end of the log, and drops all later
  * transactions without an error. https://www.sqlite.org/fileformat2.html#the_write_ahead_log
  */
+
 import { closeSync, copyFileSync, existsSync, openSync, readSync, rmSync } from 'node:fs'
+import { datedPath } from '../dated-path.ts'
 
 const HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
@@ -10,7 +12,7 @@ const FRAME_HEADER_BYTES = 24
 const USUAL_PAGE_BYTES = 4096
 
 /** @returns what is wrong with the log of this database; undefined: nothing, or there is no log */
-export function damageOfLog(database: string): string | undefined {
+export function walDamage(database: string): string | undefined {
   const log = `${database}-wal`
   if (!existsSync(log)) return undefined
   const gap = gapIn(log)
@@ -20,8 +22,8 @@ export function damageOfLog(database: string): string | undefined {
 }
 
 /** Copies the log before SQLite writes over it. @returns where; undefined: the disk has no room for it */
-export function keepLog(database: string): string | undefined {
-  const kept = `${database}-wal.damaged.${new Date().toISOString().replaceAll(':', '-')}`
+export function keepWal(database: string): string | undefined {
+  const kept = datedPath(`${database}-wal`, 'damaged')
   try {
     copyFileSync(`${database}-wal`, kept)
     return kept
