@@ -74,6 +74,9 @@ it('has done it once when it is back, which the record says, and so does the fir
   for (let number = 0; number < MESSAGES; number++)
     void node.ask('queues', 'send', 'mails', 'mails', { number })
   await vi.waitFor(async () => expect(await waiting(node)).toBe(MESSAGES), WAIT)
+  // A move to a queue that the node does not know yet is refused.
+  const found = () => node.ask('queues', 'discover', 'letters')
+  await vi.waitFor(async () => expect(await found()).toHaveLength(1), WAIT)
 
   // The other queue takes some of the messages, and answers to no other one: the move can not end before the node is killed.
   const { promise: isInTheMiddle, resolve } = Promise.withResolvers<void>()

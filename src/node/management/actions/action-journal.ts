@@ -104,8 +104,7 @@ export class ActionJournal {
   async #begin(key: string, begun: Kept, work: Work): Promise<Outcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
     const planned = await work.plan?.()
-    if (planned !== undefined && isRefused(planned)) return this.#end(key, begun, work.run)
-    const kept = { ...begun, plan: planned?.summary ?? null }
+    const kept = { ...begun, plan: planned === undefined ? null : planOf(begun.order, planned) }
     await this.#keep(key, kept)
     return this.#end(key, kept, work.run)
   }
@@ -144,6 +143,11 @@ export class ActionJournal {
       this.#entries.delete(key)
     }
   }
+}
+
+/** An order whose preview was refused may run all the same: what it lacked, such as a queue of another node, can appear in between. */
+function planOf(order: ActionOrder, preview: Outcome): string {
+  return isRefused(preview) ? `${actionName(order)} was ordered` : preview.summary
 }
 
 /** A hash of what a repetition has in common with the first order. */

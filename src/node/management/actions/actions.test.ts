@@ -1,5 +1,5 @@
 import { Type } from 'typebox'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { createVirtualEnv, macroTurn } from '../../../base/index.ts'
 import type { ManagementOrder } from '../../../monitor/index.ts'
 import { StorageError } from '../../../storage/index.ts'
@@ -447,6 +447,27 @@ describe('a node that is killed while an action runs', () => {
     })
     expect(oak.counters.values.get('visits')).toBe(1)
     expect(oak.records).toHaveLength(1)
+  })
+
+  it('ends it also if its preview failed a moment before it ran', async () => {
+    const oak = fabric().node('oak', ['visits'])
+    const ask = await oak.start()
+    vi.spyOn(oak.counters.values, 'get').mockImplementationOnce(() => {
+      throw new Error('not known yet')
+    })
+    const { promise: killed, resolve } = Promise.withResolvers<void>()
+    oak.counters.begun = () => {
+      resolve()
+      return new Promise(() => {})
+    }
+    void ask(ADD, { id: 'visits' })
+    await killed
+    oak.counters.begun = () => {}
+    await oak.start()
+    await macroTurn()
+    expect(oak.records.map(({ text }) => text)).toEqual([
+      'counter add was ordered; the node was killed meanwhile. When it started again: visits went to 1',
+    ])
   })
 
   it.each([
