@@ -1,15 +1,21 @@
 /** One name is one queue of a cluster, whichever nodes made it, in virtual time. */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 
 type Answer = Readonly<Record<string, unknown>>
 
-async function setUp(nodes = 3) {
+async function setUp(nodes = 3, isStored = false) {
   const fabric = await createTestFabric({
     nodes,
     seed: 1,
-    settings: { gossipInterval: 0.5, enableDefaultQueue: true },
+    // Only monitored nodes have a modelled disk.
+    monitored: isStored,
+    settings: {
+      gossipInterval: 0.5,
+      enableDefaultQueue: true,
+      ...(isStored && { persistenceConfig: { mode: 'memory' } }),
+    },
   })
   onTestFinished(() => fabric.close())
   expect(await fabric.until(() => fabric.converged(), 60_000)).toBe(true)
@@ -266,6 +272,56 @@ describe('a queue that waits for the node of an older one', () => {
     await fabric.advance(120_000)
     expect(await call(2, 'queue_send', 'jobs', 'new')).toMatchObject({ success: true })
     expect(await call(2, 'queue_receive', 'jobs')).toMatchObject([{ payload: 'new' }])
+  })
+})
+
+describe('a message that a stored queue accepts just before its node is lost', () => {
+  /** Node 2 gets no answer from the queue of node 1, and then finds an older queue at node 0. */
+  async function setUpUnanswered() {
+    const scene = await setUp(3, true)
+    const { call, consumed, fabric, queues } = scene
+    fabric.partition([0], [1, 2])
+    await fabric.advance(60_000)
+    await call(0, 'queue_create', 'jobs')
+    await fabric.advance(1_000)
+    await call(1, 'queue_create', 'jobs')
+    await fabric.advance(1_000)
+    const send = (messageId: string) => queues(2).sendAnywhere('jobs', messageId, { messageId })
+    const { durably } = queues(1).get('jobs') ?? expect.unreachable()
+    const accept = durably.send
+    vi.spyOn(durably, 'send').mockImplementationOnce((...message) => {
+      fabric.partition([1], [0, 2])
+      return accept(...message)
+    })
+    const first = await fabric.settle(send('m-1'))
+    expect(await consumed(1, 'jobs')).toEqual(['m-1'])
+    const isFound = () =>
+      queues(2)
+        .discover('jobs')
+        .some(({ node_id }) => node_id === fabric.url(0))
+    expect(await fabric.until(isFound, 60_000)).toBe(true)
+    return { ...scene, first, send: (id: string) => fabric.settle(send(id)) }
+  }
+
+  it('is not repeated to another queue of the name, which takes other messages', async () => {
+    const { consumed, fabric, first, holders, send } = await setUpUnanswered()
+    const unknown = { success: false, error_message: expect.stringContaining('not known whether') }
+    expect(first).toMatchObject(unknown)
+    expect(await send('m-1')).toMatchObject(unknown)
+    expect(await send('m-2')).toMatchObject({ success: true })
+    expect(await consumed(0, 'jobs')).toEqual(['m-2'])
+
+    fabric.heal()
+    expect(await fabric.until(() => holders('jobs').length === 1, 60_000)).toBe(true)
+    expect(await send('m-1')).toMatchObject({ success: true })
+    expect(await consumed(0, 'jobs')).toEqual([])
+  })
+
+  it('goes to the other queue when the node stays away for two minutes', async () => {
+    const { consumed, fabric, send } = await setUpUnanswered()
+    await fabric.advance(120_000)
+    expect(await send('m-1')).toMatchObject({ success: true })
+    expect(await consumed(0, 'jobs')).toEqual(['m-1'])
   })
 })
 

@@ -16,6 +16,7 @@ import type { HeldQueue } from '../observability/division-doctor.ts'
 import type { QueueSources } from '../storage/queue-definitions.ts'
 import type { Claims } from './claims.ts'
 import type { AskNode } from './node-questions.ts'
+import { AWAY_MS_MAX } from './ownership.ts'
 
 /** What one node asks of the other. Payloads of messages travel beside it, as they came. */
 export type MoveRequest = {
@@ -68,8 +69,6 @@ const KEYS_AT_ONCE = 2_000
 const RETRY_MS = 1_000
 /** Between two looks whether consumers have acknowledged what they have. */
 const LOOK_MS = 100
-/** So long a queue waits for an answer of the other node before it serves its consumers without it, ms. Most machines are back from a restart by then. */
-const SILENT_MS_MAX = 120_000
 
 export class QueueTransfer {
   readonly target: string
@@ -246,7 +245,7 @@ export class QueueTransfer {
     const { claims, env } = this.#deps
     const nowMs = env.clock.monotonic()
     this.#silentSinceMs ??= nowMs
-    if (!this.#isForced && nowMs - this.#silentSinceMs >= SILENT_MS_MAX) {
+    if (!this.#isForced && nowMs - this.#silentSinceMs >= AWAY_MS_MAX) {
       const { name } = this.#queue
       this.#log.warn(
         `queue ${name} delivers without ${this.target}, which has an older one and does not answer; they become one when it is back`,

@@ -5,7 +5,7 @@ import type { FabricHost } from '../../../system/index.ts'
 import type { ExplainedReason } from '../../../telemetry/index.ts'
 import { byClusterAndNode, compareCodePoints, type QueueEntry } from '../../../wire/index.ts'
 import type { Queues } from '../local/queues.ts'
-import { compareOwners, targetOf } from '../merging/ownership.ts'
+import { claimOf, compareOwners, isStored, targetOf } from '../merging/ownership.ts'
 
 /** The catalog of the fabric, and queues that only hubs know. */
 export interface QueueCatalog {
@@ -103,6 +103,20 @@ export class QueueDirectory {
       this.#context.catalog.queues(queue, cluster).some(({ node_id }) => node_id === node)
     if (isThere && this.#context.fabric.nodeProblem(node) === undefined) return { cluster, node }
     return { cluster, node: this.find(queue, cluster)?.node_id ?? (isThere ? node : undefined) }
+  }
+
+  /** Whether the queue of a node outlives a restart, and is then merged with others of its name. */
+  isLasting(queue: string, cluster: string, node: string): boolean {
+    const entry = this.#context.catalog
+      .queues(queue, cluster)
+      .find(({ node_id }) => node_id === node)
+    return entry !== undefined && isStored(entry) && claimOf(entry) !== undefined
+  }
+
+  /** Whether a node can not be reached, or is not known any more. */
+  isAway(node: string): boolean {
+    const { catalog, fabric } = this.#context
+    return fabric.nodeProblem(node) !== undefined || catalog.node(node) === undefined
   }
 
   /** Another node of this cluster that has a queue. @param visited nodes that do not count */

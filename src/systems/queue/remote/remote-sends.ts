@@ -2,7 +2,8 @@
  * Messages for queues of other nodes, until their nodes have said that they are enqueued.
  *
  * A request that is not acknowledged in time, or whose link or node was lost, is sent again under the same id; a node of this implementation
- * takes it once. It is given up after the message's retries.
+ * takes it once. It is given up after the message's retries. A request that may have reached a stored queue is pinned to that queue's node
+ * (unanswered-sends.ts).
  */
 import {
   type Cancel,
@@ -20,7 +21,9 @@ import {
   queuePayloads,
 } from '../../../wire/index.ts'
 import { sendResult } from '../core/send-result.ts'
+import { AWAY_MS_MAX } from '../merging/ownership.ts'
 import type { QueueContext, QueueDirectory } from './queue-directory.ts'
+import { type Pin, UnansweredSends } from './unanswered-sends.ts'
 
 /** No answer came; the node, or the way to it, may be dead. */
 const ACK_TIMEOUT_MS = 60_000
@@ -48,6 +51,8 @@ class RemoteSend {
   hop: string | undefined
   /** It may have got there. */
   hasLeft = false
+  /** Set once it has left for a stored queue. */
+  pin: Pin | undefined
   tries = 0
   deadline: DeadlineHandle<RemoteSend> | undefined
 
@@ -66,6 +71,7 @@ export class RemoteSends {
   /** By acknowledgement token. */
   readonly #pending = new TransientMap<RemoteSend>()
   readonly #deadlines: DeadlineQueue<RemoteSend>
+  readonly #unanswered: UnansweredSends
   /** Set while there are pending sends. */
   #cancelLook: Cancel | undefined
   readonly counts = {
@@ -82,6 +88,7 @@ export class RemoteSends {
     this.#context = context
     this.#log = log
     this.#directory = directory
+    this.#unanswered = new UnansweredSends(clock)
     this.#failures = logOncePer({ clock, intervalMs: FAILURE_LOG_INTERVAL_MS })
     this.#deadlines = new DeadlineQueue({
       clock,
@@ -113,6 +120,7 @@ export class RemoteSends {
         resolve(this.#resultOf(request, problem))
         return
       }
+      this.#continueUnanswered(send)
       this.#pending.set(token, send)
       this.#cancelLook ??= this.#context.env.timers.every(LOOK_MS, () => this.#endAllLost())
       this.#transmit(send)
@@ -146,10 +154,8 @@ export class RemoteSends {
   /** A queue, or all of a node, was withdrawn: what was on its way there may have to go elsewhere. */
   nodesChanged(): void {
     for (const send of this.#pending.values()) {
-      const { queue_name: queue, target_cluster: cluster } = send.request
       const { node } = send.to
-      if (node !== undefined && this.#directory.locate(queue, cluster, node).node !== node)
-        this.#hasten(send)
+      if (node !== undefined && this.#destinationOf(send).node !== node) this.#hasten(send)
     }
   }
 
@@ -160,10 +166,41 @@ export class RemoteSends {
     this.#deadlines.close()
   }
 
+  /** If the message was sent before and got no answer, it goes to the same node again. */
+  #continueUnanswered(send: RemoteSend): void {
+    const { queue_name: queue, request_id: id, target_cluster: cluster } = send.request
+    const pin = this.#unanswered.take(queue, id)
+    if (pin === undefined) return
+    send.pin = pin
+    send.to = { cluster, node: pin.node }
+    send.hasLeft = true
+  }
+
+  /** Where the next try goes. */
+  #destinationOf({ pin, request, to }: RemoteSend): Destination {
+    const isPinned =
+      pin !== undefined &&
+      pin.node === to.node &&
+      this.#context.env.clock.monotonic() < pin.untilMs &&
+      this.#directory.isAway(pin.node)
+    return isPinned
+      ? to
+      : this.#directory.locate(request.queue_name, request.target_cluster, to.node)
+  }
+
+  #noteLeft(send: RemoteSend): void {
+    const { queue_name: queue, target_cluster: cluster } = send.request
+    const { node } = send.to
+    send.hasLeft = true
+    if (node === undefined || node === send.pin?.node) return
+    if (this.#directory.isLasting(queue, cluster, node))
+      send.pin = { node, untilMs: this.#context.env.clock.monotonic() + AWAY_MS_MAX }
+  }
+
   #transmit(send: RemoteSend): void {
     const { queue_name: queue, request_id: id, target_cluster: cluster } = send.request
     send.tries++
-    send.to = this.#directory.locate(queue, cluster, send.to.node)
+    send.to = this.#destinationOf(send)
     send.hop = this.#context.fabric.router.send(
       {
         id,
@@ -173,7 +210,7 @@ export class RemoteSends {
       },
       send.to,
     )
-    if (send.hop !== undefined) send.hasLeft = true
+    if (send.hop !== undefined) this.#noteLeft(send)
     if (this.#log.debugOn)
       this.#log.debug(
         `sent queue=${queue} cluster=${cluster} node=${send.to.node ?? '-'} id=${id} try=${send.tries} next=${send.hop ?? 'none'}`,
@@ -205,7 +242,7 @@ export class RemoteSends {
       const what = send.hasLeft
         ? `no acknowledgment after ${send.tries} tries: ${UNKNOWN}`
         : 'fabric_queue_send_failed'
-      this.#settle(send, what)
+      this.#giveUp(send, what)
       return
     }
     this.counts.sends_repeated++
@@ -221,21 +258,28 @@ export class RemoteSends {
     this.#cancelLook = undefined
   }
 
-  /** Ends a send whose node has failed or left, if no other one has the queue: no answer will come. */
+  /** Ends a send whose node has failed or left, if it can go to no other one: no answer will come. */
   #endLost(send: RemoteSend): boolean {
-    const { queue_name: queue, target_cluster: cluster } = send.request
+    const { queue_name: queue } = send.request
     const { node } = send.to
     if (node === undefined) return false
     const problem = this.#context.fabric.nodeProblem(node)
     if (problem === undefined || !DEAD.includes(problem.code)) return false
-    const next = this.#directory.locate(queue, cluster, node).node
+    const next = this.#destinationOf(send).node
     if (next !== undefined && next !== node) return false
     const fate = send.hasLeft ? `: ${UNKNOWN}` : ''
-    this.#settle(
+    this.#giveUp(
       send,
       `Queue ${queue} can not be reached: it is on ${node} (${problem.text})${fate}`,
     )
     return true
+  }
+
+  /** Ends a send that got no answer. */
+  #giveUp(send: RemoteSend, error: string): void {
+    const { queue_name: queue, request_id: id } = send.request
+    if (send.pin !== undefined) this.#unanswered.add(queue, id, send.pin)
+    this.#settle(send, error)
   }
 
   #settle(send: RemoteSend, error: string | null): void {
