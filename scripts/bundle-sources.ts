@@ -162,11 +162,17 @@ function loadedTogether(
     for (let id = todo.pop(); id !== undefined; id = todo.pop()) {
       const info = infoOf(id)
       if (info === null || together.has(id)) continue
-      together.set(id, name)
+      together.set(id, `${name}-${roomOf(id)}`)
       todo.push(...info.importedIds)
     }
   }
   return together
+}
+
+/** Each room gets its own file. V8 searches a file's exports one by one whenever it compiles a function, and a whole node has three thousand. */
+function roomOf(id: string): string {
+  const [top, ...folders] = path.relative(root, path.dirname(id)).split(path.sep)
+  return top === 'src' ? folders.slice(0, folders[0] === 'systems' ? 2 : 1).join('-') : 'packages'
 }
 
 /** Fills the compile cache with the files of a node, so that the first processes of the tests do not all compile them. */
