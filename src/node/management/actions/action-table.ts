@@ -139,11 +139,15 @@ function listed(
   const { confirm = false, description, input = {}, name, needsReason, offeredWhen } = definition
   const { isRare = false, permission, subject, title, undoneBy } = definition
   const schema = Type.Object({ ...input })
+  // In a statement of its own: inside the cast, the compiler takes seconds to infer the schema from the result.
+  const body: FrameSchema<unknown> = frameSchema<TSchema>(
+    Type.Object({ ...input, ...actionRequest }),
+  )
   return {
     definition,
     source,
     subject: subjects[subject],
-    body: frameSchema(Type.Object({ ...input, ...actionRequest })) as FrameSchema<ActionBody>,
+    body: body as FrameSchema<ActionBody>,
     offered: {
       subject,
       name,
