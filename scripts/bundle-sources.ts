@@ -32,6 +32,7 @@ const KEPT_MS = 24 * 60 * 60_000
 
 /** What is loaded together: the modules of these files, and all that they import. Other modules get files of their own. */
 const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
+  thread: ['src/storage/sqlite/worker.ts'],
   client: ['src/client-node.ts'],
   command: ['src/cli/main.ts'],
   node: ['node/index', 'node/monitoring/node-monitoring', ...NODE_MODULES].map(
