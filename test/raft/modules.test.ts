@@ -23,7 +23,6 @@ console.log(loaded.map((url) => url.split('/src/systems/coordination/')[1]).filt
 it('a node without a coordination group loads only what declares it', () => {
   const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', PROGRAM], {
     encoding: 'utf8',
-    env: { ...process.env, NODE_OPTIONS: '' },
   })
   expect(printed.trim().split('\n')).toEqual([
     'default-group/doctor.ts',
