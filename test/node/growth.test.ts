@@ -1,6 +1,6 @@
 /** A node with many functions or subscriptions takes one more as easily as a node with few. Processor time is compared, not the clock. */
 import { setTimeout } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
 
 const FEW = 1000
@@ -9,33 +9,46 @@ const TIMES = 9
 /** Room for a garbage collection. To look at each of the many takes several times as long. */
 const SLACK_MS = 15
 
-const adding: Readonly<Record<string, (node: Node, index: number) => unknown>> = {
-  function: (node, index) => node.register(`many.f${index}`, () => index),
-  subscription: (node, index) => node.subscribe([`many.t${index}`], () => {}),
+type Add = (node: Node, index: number) => unknown
+
+interface Costs {
+  /** Of adding so many, and starting. */
+  readonly startMs: number
+  /** The median of adding one more, in a turn of its own. */
+  readonly oneMoreMs: number
 }
 
-describe('what a node has makes nothing slower that is added', () => {
-  it.each(Object.entries(adding))(
-    'one more %s costs the same beside 1,000 and beside 16,000',
-    async (_name, add) => {
-      const few = await measure(FEW, add)
-      const many = await measure(MANY, add)
-      expect(many.oneMoreMs).toBeLessThan(3 * few.oneMoreMs + SLACK_MS)
-    },
-  )
+const addFunction: Add = (node, index) => node.register(`many.f${index}`, () => index)
+const addSubscription: Add = (node, index) => node.subscribe([`many.t${index}`], () => {})
 
-  it('functions registered before the start cost time in proportion to their number', async () => {
-    const few = await measure(FEW * 2, adding.function as (typeof adding)[string])
-    const many = await measure(MANY, adding.function as (typeof adding)[string])
-    expect(many.startMs).toBeLessThan(8 * 2 * few.startMs)
+describe('what a node has makes nothing slower that is added', () => {
+  let functions: Readonly<Record<'few' | 'twiceAsMany' | 'many', Costs>>
+  beforeAll(async () => {
+    functions = {
+      few: await measure(FEW, addFunction),
+      twiceAsMany: await measure(2 * FEW, addFunction),
+      many: await measure(MANY, addFunction),
+    }
+  })
+
+  it('one more function costs the same beside 1,000 and beside 16,000', () => {
+    const { few, many } = functions
+    expect(many.oneMoreMs).toBeLessThan(3 * few.oneMoreMs + SLACK_MS)
+  })
+
+  it('one more subscription costs the same beside 1,000 and beside 16,000', async () => {
+    const few = await measure(FEW, addSubscription)
+    const many = await measure(MANY, addSubscription)
+    expect(many.oneMoreMs).toBeLessThan(3 * few.oneMoreMs + SLACK_MS)
+  })
+
+  it('functions registered before the start cost time in proportion to their number', () => {
+    const { many, twiceAsMany } = functions
+    expect(many.startMs).toBeLessThan(8 * 2 * twiceAsMany.startMs)
   })
 })
 
-/** Processor time of adding so many and starting, and the median of one more in a turn of its own. */
-async function measure(
-  count: number,
-  add: (node: Node, index: number) => unknown,
-): Promise<{ startMs: number; oneMoreMs: number }> {
+async function measure(count: number, add: Add): Promise<Costs> {
   const node = await createNode({ monitoringEnabled: false, logLevel: 'ERROR' })
   try {
     const before = usedMs()
