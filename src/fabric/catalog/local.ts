@@ -50,6 +50,11 @@ export class OwnEntries implements LocalOwner {
   }
 
   set<K extends CatalogKind>(kind: K, entry: EntryOfKind[K]): void {
+    this.#set(kind, entry, this.#record.find(kind, entry))
+  }
+
+  /** @param at position of the announced entry with the same key; -1 = none */
+  #set<K extends CatalogKind>(kind: K, entry: EntryOfKind[K], at: number): void {
     const { clusterId, nodeId } = this.#store
     if (entry.node_id !== nodeId || entry.cluster_id !== clusterId) {
       throw new TypeError(
@@ -57,12 +62,11 @@ export class OwnEntries implements LocalOwner {
       )
     }
     if (kind === 'functions') this.#refuseConflict(entry as FunctionEntry)
-    const at = this.#record.find(kind, entry)
     const known = at < 0 ? undefined : (this.#record.entryAt(at) as EntryOfKind[K])
     const isAnnounced = known?.ttl_seconds === entry.ttl_seconds && sameContent(kind, known, entry)
-    const key = keyText(kind, entry)
-    if (isAnnounced) this.#pending.delete(key)
-    else this.#pending.set(key, { kind, entry } as unknown as LocalChange)
+    if (!isAnnounced)
+      this.#pending.set(keyText(kind, entry), { kind, entry } as unknown as LocalChange)
+    else if (!this.#pending.isEmpty) this.#pending.delete(keyText(kind, entry))
   }
 
   remove<K extends CatalogKind>(kind: K, key: KeyOfKind[K]): void {
@@ -76,13 +80,18 @@ export class OwnEntries implements LocalOwner {
     kind: K,
     wanted: readonly EntryOfKind[K][],
   ): FunctionConflictError[] {
-    const kept = new Set(wanted.map((entry) => keyText(kind, entry)))
-    for (const entry of this.entries(kind))
-      if (!kept.has(keyText(kind, entry))) this.remove(kind, keyOf(kind, entry))
+    // An idle node does this again and again. Positions hold until the commit, and cost less than the texts of keys.
+    const record = this.#record
+    const positions = wanted.map((entry) => record.find(kind, entry))
+    const kept = new Set(positions)
+    for (let at = 0; at < record.size; at++) {
+      if (record.kindAt(at) === kind && !kept.has(at))
+        this.remove(kind, keyOf(kind, record.entryAt(at) as EntryOfKind[K]))
+    }
     const conflicts: FunctionConflictError[] = []
-    for (const entry of wanted) {
+    for (const [index, entry] of wanted.entries()) {
       try {
-        this.set(kind, entry)
+        this.#set(kind, entry, positions[index] as number)
       } catch (error) {
         if (!(error instanceof FunctionConflictError)) throw error
         conflicts.push(error)
@@ -167,6 +176,10 @@ class PendingChanges {
   /** Functions that are added: name -> id, and the number of entries with that pair. */
   readonly #named = new Map<string, { readonly functionId: string; entries: number }>()
   readonly #nameOfId = new Map<string, string>()
+
+  get isEmpty(): boolean {
+    return this.#changes.size === 0
+  }
 
   get(key: string): LocalChange | undefined {
     return this.#changes.get(key)
