@@ -1,16 +1,12 @@
 /** Clusters of nodes in virtual time, for tests: real route control on each node, messages that take a millisecond, links to cut. */
-import {
-  createSeededRandom,
-  createVirtualTime,
-  silentLog,
-  type VirtualTime,
-} from '../../src/base/index.ts'
+import { createSeededRandom, silentLog, type VirtualTime } from '../../src/base/index.ts'
 import { type Neighbor, UNKNOWN_LINK } from '../../src/fabric/routing/neighbor.ts'
 import type { RouteMessage } from '../../src/fabric/routing/path-vector/ports.ts'
 import {
   RouteControl,
   type RouteControlOptions,
 } from '../../src/fabric/routing/path-vector/route-control.ts'
+import { createSynchronousTime } from './synchronous-time.ts'
 
 export interface SimulatedNode extends Neighbor {
   readonly control: RouteControl
@@ -40,7 +36,7 @@ export interface SimulatedClusters {
 const LATENCY_MS = 1
 
 export function simulateClusters(): SimulatedClusters {
-  const time = createVirtualTime()
+  const time = createSynchronousTime()
   const nodes = new Map<string, SimulatedNode>()
   const links = new Map<string, Map<string, number>>()
   const sent: Delivery[] = []

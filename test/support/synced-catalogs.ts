@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest'
 import {
   createSeededRandom,
-  createVirtualTime,
   type Env,
   type Random,
   silentLog,
@@ -13,6 +12,7 @@ import type { Catalog } from '../../src/fabric/catalog/catalog-api.ts'
 import { Sync } from '../../src/fabric/sync/sync.ts'
 import type { FunctionEntry, NodeEntry, SelfReport, SyncFrame } from '../../src/wire/index.ts'
 import { type BusLinks, type BusOptions, createMessageBus, type MessageBus } from './message-bus.ts'
+import { createSynchronousTime } from './synchronous-time.ts'
 
 export const CLUSTER = 'c'
 export const LEASE_SECONDS = 120
@@ -48,7 +48,7 @@ export function fabric(
   latencyMs: () => number = () => 5,
   isLost: NonNullable<BusOptions['isLost']> = () => false,
 ): Fabric {
-  const time = createVirtualTime()
+  const time = createSynchronousTime()
   const bus = createMessageBus({ timers: time.timers, latencyMs, isLost })
   const members: Member[] = []
   return {

@@ -5,10 +5,10 @@ import {
   createMessageBus,
   type MessageBus,
 } from '../../../test/support/message-bus.ts'
+import { createSynchronousTime } from '../../../test/support/synchronous-time.ts'
 import {
   createSeededRandom,
   createVirtualEnv,
-  createVirtualTime,
   type Env,
   silentLog,
   type VirtualTime,
@@ -65,7 +65,7 @@ interface Fabric {
 }
 
 function fabric(): Fabric {
-  const time = createVirtualTime()
+  const time = createSynchronousTime()
   const bus = createMessageBus({ timers: time.timers, latencyMs: () => 5 })
   const members: Member[] = []
   return {
