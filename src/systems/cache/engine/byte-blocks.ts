@@ -7,6 +7,8 @@ import { grown } from './slots.ts'
 export const BLOCK_BYTES = 256
 /** Memory is taken from the system in such parts. */
 const SEGMENT_BLOCKS = 4096
+/** The first part is smaller, since many tables stay nearly empty. The numbers of the blocks that it lacks are never used. */
+const FIRST_SEGMENT_BLOCKS = 128
 const END = -1
 
 export class ByteBlocks {
@@ -82,9 +84,10 @@ export class ByteBlocks {
 
   #extend(): void {
     const from = this.#segments.length * SEGMENT_BLOCKS
-    const to = from + SEGMENT_BLOCKS
+    const blocks = from === 0 ? FIRST_SEGMENT_BLOCKS : SEGMENT_BLOCKS
+    const to = from + blocks
     // No other thread gets it. V8 counts plain buffers towards its next full collection, and would run one every few megabytes while a cache fills.
-    const segment = new SharedArrayBuffer(SEGMENT_BLOCKS * BLOCK_BYTES)
+    const segment = new SharedArrayBuffer(blocks * BLOCK_BYTES)
     this.#segments.push(Buffer.from(segment))
     this.#numbers.push(new Float64Array(segment))
     if (to > this.#next.length) this.#next = grown(this.#next, 2 * to)
