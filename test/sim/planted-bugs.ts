@@ -6,9 +6,10 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { Command } from 'commander'
+import { describe, expect, it, vi } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { mpreg } from '../support/run-mpreg.ts'
+import { declareSimCommands } from '../../src/cli/sim.ts'
 import type { Mutation } from './mutations.ts'
 
 /** Tried at most for one bug. */
@@ -32,8 +33,8 @@ export function describePlantedBugs(mutations: readonly Mutation[]): void {
     it('nothing where no bug was planted', async () => {
       expect(finders.size).toBeGreaterThan(0)
       for (const seed of finders) {
-        const { code, stderr, stdout } = await mpreg(commandOf(seed, 1))
-        expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+        const { stderr, stdout } = await exploreHere(seed)
+        expect(stderr).toBe('')
         expect(stdout).toMatch(new RegExp(`^seed ${seed}: ok, `))
       }
     })
@@ -52,6 +53,22 @@ function commandOf(seed: number, runs: number): string[] {
     `${NODES}`,
     '--no-minimise',
   ]
+}
+
+/**
+ * Runs the command in this thread, where other tests have had the simulator compiled.
+ * @throws CommandFailure where the command would exit with 1
+ */
+async function exploreHere(seed: number) {
+  const program = new Command().exitOverride()
+  declareSimCommands(program.command('sim'))
+  using stdout = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
+  using stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  await program.parseAsync(commandOf(seed, 1), { from: 'user' })
+  return {
+    stdout: stdout.mock.calls.map(([text]) => text).join(''),
+    stderr: stderr.mock.calls.map(([text]) => text).join(''),
+  }
 }
 
 function exploreWith(mutation: Mutation) {
