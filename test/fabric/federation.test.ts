@@ -169,7 +169,7 @@ describe('a cluster with more nodes than links', () => {
     })
     onTestFinished(() => federation.fabric.close())
     const { fabric } = federation
-    expect(await fabric.until(() => fabric.converged(), 30_000)).toBe(true)
+    expect(await fabric.until(() => fabric.converged(), 30_000, 100)).toBe(true)
     for (const index of federation.members('alpha'))
       expect(await federation.callFrom(index, 'beta')).toBe('beta')
   })

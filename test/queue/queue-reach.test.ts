@@ -19,7 +19,9 @@ async function setUp(
   const queues = (index: number) => fabric.node(index).queues as NodeQueues
   const heard = (index: number, count: number) =>
     fabric.until(() => queues(index).discover().length === count, 30_000)
-  expect(await fabric.until(() => federation.routed() && fabric.converged(), 60_000)).toBe(true)
+  expect(await fabric.until(() => federation.routed() && fabric.converged(), 60_000, 100)).toBe(
+    true,
+  )
   return { ...federation, queues, heard }
 }
 

@@ -63,14 +63,16 @@ describe('a plan', () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 30 }), (seed, nodes) => {
         let down = 0
+        let downMax = 0
         for (const { words } of drawPlan(
           createSeededRandom(seed, () => 0),
           { nodes, durationMs: 60_000, pauseMs: 100 },
         )) {
           if (words[0] === 'crash' || words[0] === 'stop') down++
           if (words[0] === 'start') down--
-          expect(down * 2).toBeLessThanOrEqual(nodes)
+          downMax = Math.max(downMax, down)
         }
+        expect(downMax * 2).toBeLessThanOrEqual(nodes)
       }),
     )
   })
