@@ -97,7 +97,7 @@ export async function createScene(): Promise<Scene> {
         throw new Error('bad by design')
       })
       each.register('slow', (ms: number) => sleep(ms))
-      each.register('busy', () => spin(STALL_MS))
+      each.register('busy', () => block(STALL_MS))
       each.register('in.worker', {
         module: new URL('../node/fixtures/cpu.ts', import.meta.url),
         export: 'fibonacci',
@@ -334,7 +334,12 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/** Holds up the event loop. */
+/** Holds up the event loop without using the processor, as a synchronous read of a slow disk does. */
+function block(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+}
+
+/** Keeps the processor busy. */
 function spin(ms: number): number {
   const endMs = performance.now() + ms
   let turns = 0

@@ -3,6 +3,7 @@
  * names (clusters, urls, ids) become `*`, so that one name stands for all numbers of a kind.
  */
 
+import { get } from 'node:http'
 import type { MonitoredNode } from '../support/monitored-node.ts'
 import { parseExposition } from './exposition-parser.ts'
 
@@ -41,10 +42,8 @@ export async function numbersOf(
     // An explanation is always about something.
     const standard = path.startsWith('/explain/') ? `${path}?name=nobody` : path
     for (const asked of questions[path] ?? [standard]) {
-      const response = await node.get(asked)
-      if (!response.ok && response.status !== 404 && response.status !== 503)
-        throw new Error(`GET ${asked}: ${response.status}`)
-      const text = await response.text()
+      const { status, text } = await answerTo(node.url + asked)
+      if (![200, 404, 503].includes(status)) throw new Error(`GET ${asked}: ${status}`)
       if (path === '/metrics/prometheus')
         readExposition(text, (name, value) => add(`${path} ${name}`, value))
       else walk(JSON.parse(text), '', (name, value) => add(`${path} ${name}`, value))
@@ -57,6 +56,19 @@ export async function numbersOf(
     if (known === undefined) numbers.set(name, [value])
     else known.push(value)
   }
+}
+
+/** A test asks thousands of times, and `fetch` costs more than the node spends on most answers. */
+function answerTo(url: string): Promise<{ readonly status: number; readonly text: string }> {
+  return new Promise((resolve, reject) => {
+    get(url, (response) => {
+      let text = ''
+      response.setEncoding('utf8')
+      response.on('data', (chunk: string) => (text += chunk))
+      response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
+      response.on('error', reject)
+    }).on('error', reject)
+  })
 }
 
 /** On which path a number stands. */
