@@ -3,26 +3,22 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
-import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import {
   type Chain,
   chainJson,
   createChain,
-  createGenesis,
   createMerkleTree,
   createSigner,
-  createTransaction,
   decodeChain,
   nextBlock,
   openLedger,
   signingText,
   signTransaction,
-  verifyChain,
   verifyLedger,
 } from '../../src/ledger.ts'
-import type { BlockRow, ChainRow, ChainRows } from '../../src/storage/index.ts'
+import { expectChangedBytesRefused, storeSealedChain } from './sealed-chain.ts'
 
 const recorded = (name: string) => path.join(root, 'test', 'vectors', 'ledger', name)
 const read = (name: string) => readFileSync(recorded(name), 'utf8')
@@ -122,77 +118,32 @@ describe('recorded Merkle trees', () => {
 })
 
 describe('a stored chain', () => {
-  const signer = createSigner('07'.repeat(32))
   let file: string
   let chain: Chain
 
   beforeAll(async () => {
     file = path.join(folder, 'sealed.sqlite')
-    const genesis = createGenesis({ miner: 'oak', isSealed: true })
-    await using ledger = await openLedger(
-      file,
-      createChain({ id: 'sealed', genesis, crypto: { require_signatures: true } }),
-    )
-    await Promise.all(
-      Array.from({ length: 8 }, (_, i) =>
-        ledger.append('oak', [
-          signTransaction(
-            createTransaction({ sender: 'oak', receiver: 'elm', data: { crates: i, to: 'Köln' } }),
-            signer,
-          ),
-        ]),
-      ),
-    )
-    chain = ledger.chain
+    // Few blocks: for each changed byte, the signatures of all blocks before it are verified again.
+    chain = await storeSealedChain(file, 3)
   })
 
   it('has the summary it was stored with, and takes the next height only', async () => {
     await using ledger = await openLedger(file, createChain({ id: 'sealed' }))
     expect(ledger.chain.summary()).toEqual(chain.summary())
-    expect(chain.height).toBe(8)
+    expect(chain.height).toBe(3)
     const db = new DatabaseSync(file)
     const next = nextBlock(ledger.chain.latest, { miner: 'oak' })
-    db.exec('DELETE FROM blocks WHERE height = 8')
+    db.exec('DELETE FROM blocks WHERE height = 3')
     db.close()
-    await expect(ledger.add(next)).rejects.toThrow('Block height mismatch: expected 8, got 9')
-    expect([ledger.chain.height, ledger.head.height]).toEqual([8, 8])
+    await expect(ledger.add(next)).rejects.toThrow('Block height mismatch: expected 3, got 4')
+    expect([ledger.chain.height, ledger.head.height]).toEqual([3, 3])
     await expect(verifyLedger(file, { expected: chain.latest.block_hash })).rejects.toThrow(
-      `block ${chain.latest.block_hash} is missing: chain sealed ends at height 7`,
+      `block ${chain.latest.block_hash} is missing: chain sealed ends at height 2`,
     )
   })
 
   it('is refused after the change of any byte of any block, with the height of the block', async () => {
-    const db = new DatabaseSync(file, { readOnly: true })
-    const [row] = db.prepare('SELECT * FROM chains').all() as unknown as [ChainRow]
-    const blocks = db.prepare('SELECT * FROM blocks ORDER BY height').all() as unknown as BlockRow[]
-    db.close()
-    const rowsOf = (held: readonly BlockRow[]) =>
-      ({
-        chains: async () => [row],
-        read: async (_id: string, from: number, max: number) => held.slice(from, from + max),
-      }) as unknown as ChainRows
-    expect(await verifyChain(rowsOf(blocks), { now: Date.now() / 1000 })).toMatchObject({
-      blocks: blocks.length,
-      is_sealed: true,
-    })
-    for (const index of [0, 1, blocks.length - 1]) {
-      const block = blocks[index] as BlockRow
-      const { block_json: text } = block
-      const printable = fc.sample(fc.integer({ min: 32, max: 126 }), text.length)
-      const changes = printable.map((code, at) => [at, code] as const)
-      // A backslash makes another character of the next one.
-      for (let at = 0; at < text.length; at += 10) changes.push([at, 92])
-      for (const [at, code] of changes) {
-        const other = String.fromCharCode(text.charCodeAt(at) === code ? code ^ 1 : code)
-        const changed = { ...block, block_json: text.slice(0, at) + other + text.slice(at + 1) }
-        const verdict = verifyChain(rowsOf(blocks.with(index, changed)), { now: Date.now() / 1000 })
-        const message = expect.stringContaining(`Invalid block at height ${index}: `)
-        await expect(verdict, `${other} at ${at} of ${text}`).rejects.toMatchObject({
-          name: 'BlockError',
-          message,
-        })
-      }
-    }
+    await expectChangedBytesRefused(file)
   })
 
   it('is not looked for in a file of others, nor made where there is none', async () => {
