@@ -189,6 +189,9 @@ function write(response: ServerResponse, event: ManagementEvent): void {
   response.write(`id: ${event.event_id}\nevent: ${event.type}\ndata: ${JSON.stringify(event)}\n\n`)
 }
 
+/** By path. The page is built before a model starts, and each test loads it. */
+const compressedFiles = new Map<string, Buffer>()
+
 function file(folder: string, pathname: string, response: ServerResponse): void {
   const name = pathname.replace(/^\/ui\/?/, '')
   const wanted = path.join(folder, name)
@@ -197,7 +200,8 @@ function file(folder: string, pathname: string, response: ServerResponse): void 
       ? wanted
       : path.join(folder, 'index.html')
   const type = TYPES[path.extname(found)] ?? 'application/octet-stream'
-  const body = gzipSync(readFileSync(found))
+  const body = compressedFiles.get(found) ?? gzipSync(readFileSync(found))
+  compressedFiles.set(found, body)
   response
     .writeHead(200, {
       'Content-Type': type,
