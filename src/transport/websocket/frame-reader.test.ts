@@ -103,6 +103,13 @@ describe.each([
     expect(read([before, frame(0x82, 3)], isServer, true).ahead).toBe(0)
   })
 
+  it('ignores the bytes behind a close frame that spans two chunks', () => {
+    const payload = Uint8Array.of(0x03, 0xe8)
+    const close = encode({ first: 0x88, isMasked: isServer, payload, lengthBytes: 0 })
+    const chunks = cut(Buffer.concat([close, frame(0x81, 0)]), [close.length - 1])
+    expect(read(chunks, isServer, true).reported).toEqual({ events: [['conclude', '1000']] })
+  })
+
   it('leaves only the frame that spans two chunks to the library', () => {
     const bytes = Buffer.concat([frame(0x82, 200), frame(0x82, 200), frame(0x81, 5)])
     const { ahead, reported } = read(cut(bytes, [300]), isServer, true)

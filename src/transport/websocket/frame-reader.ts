@@ -75,7 +75,8 @@ function consume(this: LibraryReceiver, length: number): Buffer {
 function write(this: LibraryReceiver, chunk: Buffer): boolean {
   let at = 0
   const missing = this._state === AWAITS_PAYLOAD ? this._payloadLength - this._bufferedBytes : 0
-  if (missing > 0 && missing < chunk.length) {
+  // A close frame ends the receiver, so a second write for the rest of the chunk would be an error.
+  if (missing > 0 && missing < chunk.length && this._opcode !== OPCODE_CLOSE) {
     passOn(this, chunk.subarray(0, missing))
     at = missing
   }
