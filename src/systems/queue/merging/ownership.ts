@@ -9,7 +9,10 @@ import type { QueueEntry } from '../../../wire/index.ts'
 /** Of a queue that its node has on purpose, whatever others have. */
 export const APART = 'apart'
 
-/** How long the node of a stored queue may be away before another queue of the name takes its place, ms. Most machines restart faster. */
+/**
+ * How long the node of a stored queue may be away, ms, before a younger queue delivers without it (queue-transfer.ts), and before a sender repeats
+ * a message elsewhere (send-pins.ts). Most machines restart faster.
+ */
 export const AWAY_MS_MAX = 120_000
 
 /** What is announced of a queue besides its options. All are texts, as metadata of the catalog are. */

@@ -16,7 +16,7 @@ import {
 import { QUEUES_PRESETS } from '../core/config.ts'
 import type { Queue } from '../core/queue.ts'
 import { createQueues, type QueuesDeps } from '../local/queues.ts'
-import { QueueFederation } from './federation.ts'
+import { QueueFederation, type RemoteSendInit } from './federation.ts'
 
 const SELF = 'ws://self:1'
 const NEAR = 'ws://near:1'
@@ -24,6 +24,7 @@ const FAR = 'ws://far:1'
 
 /** A node of the cluster `home` with links to NEAR, of its own cluster, and FAR, of `away`. */
 function setUp(entries: QueueEntry[] = [], storage?: QueuesDeps['storage']) {
+  const suspected = new Set<string>()
   const env = createVirtualEnv({ seed: 1 })
   const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 0, retentionSeconds: 0, messagesPerTopicMax: 0 },
@@ -70,7 +71,8 @@ function setUp(entries: QueueEntry[] = [], storage?: QueuesDeps['storage']) {
     fabric: {
       nodeId: SELF,
       router,
-      nodeProblem: () => undefined,
+      nodeProblem: (id) =>
+        suspected.has(id) ? { code: 'node_disconnected', text: 'is disconnected' } : undefined,
       siblings: () => [NEAR].filter((id) => linked.has(id)),
       links: { isConnected: (id) => linked.has(id), has: () => true },
       allowsCluster: (cluster) => cluster === 'away',
@@ -124,7 +126,7 @@ function setUp(entries: QueueEntry[] = [], storage?: QueuesDeps['storage']) {
   /** What was sent, decoded. */
   const payloads = () =>
     sent.map(({ message }) => message.payload.parse() as Readonly<Record<string, unknown>>)
-  return { change, env, federation, queues, sent, linked, hear, payloads }
+  return { change, env, federation, queues, sent, linked, hear, payloads, suspected }
 }
 
 const request: QueueRequest = {
@@ -734,5 +736,64 @@ describe('a send', () => {
       `{"target_node":"${FAR}"}`,
       '{"target_node":"ws://heir:1"}',
     ])
+  })
+})
+
+describe('a message that a stored queue has not answered', () => {
+  const OTHER = 'ws://other:1'
+  const stored = (node: string, cluster: string, claim: string): QueueEntry => ({
+    ...entry('jobs', node, cluster),
+    metadata: { stored: 'yes', claim },
+  })
+
+  /** NEAR gets `m-1` and is then suspected. OTHER has a younger queue of the name. */
+  function setUpUnanswered() {
+    const scene = setUp([
+      stored(NEAR, 'home', 'a'),
+      stored(OTHER, 'home', 'b'),
+      stored(FAR, 'away', 'c'),
+    ])
+    scene.linked.add(OTHER)
+    /** The node that the message is sent to. */
+    const send = (init: RemoteSendInit = {}) => {
+      const options = { max_retries: 0 }
+      void scene.federation.send('jobs', 1, { messageId: 'm-1', options, ...init })
+      return scene.sent.at(-1)?.to
+    }
+    expect(send()).toBe(NEAR)
+    scene.suspected.add(NEAR)
+    return { ...scene, send }
+  }
+
+  it('goes to the same node when it is repeated while the first send waits', () => {
+    const { send } = setUpUnanswered()
+    expect(send({ messageId: 'm-2' })).toBe(OTHER)
+    expect(send()).toBe(NEAR)
+    expect(send({ requiredClusterAcks: 0 })).toBe(NEAR)
+  })
+
+  it('can be sent to another cluster under its id', () => {
+    const { send } = setUpUnanswered()
+    expect(send({ targetCluster: 'away' })).toBe(FAR)
+    expect(send()).toBe(NEAR)
+  })
+
+  it('follows the queue when its node comes back on another port', () => {
+    const { change, linked, send } = setUpUnanswered()
+    linked.add('ws://near:2')
+    change({ queues: [stored('ws://near:2', 'home', 'a')] })
+    expect(send()).toBe('ws://near:2')
+  })
+
+  it('stays with that queue for two minutes after the last try that could reach it', async () => {
+    const { env, send, suspected } = setUpUnanswered()
+    await env.advance(110_000)
+    suspected.delete(NEAR)
+    send()
+    suspected.add(NEAR)
+    await env.advance(110_000)
+    expect(send()).toBe(NEAR)
+    await env.advance(10_000)
+    expect(send()).toBe(OTHER)
   })
 })

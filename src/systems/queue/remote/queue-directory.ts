@@ -6,6 +6,7 @@ import type { ExplainedReason } from '../../../telemetry/index.ts'
 import { byClusterAndNode, compareCodePoints, type QueueEntry } from '../../../wire/index.ts'
 import type { Queues } from '../local/queues.ts'
 import { claimOf, compareOwners, isStored, targetOf } from '../merging/ownership.ts'
+import type { Pin } from './send-pins.ts'
 
 /** The catalog of the fabric, and queues that only hubs know. */
 export interface QueueCatalog {
@@ -105,18 +106,23 @@ export class QueueDirectory {
     return { cluster, node: this.find(queue, cluster)?.node_id ?? (isThere ? node : undefined) }
   }
 
-  /** Whether the queue of a node outlives a restart, and is then merged with others of its name. */
-  isLasting(queue: string, cluster: string, node: string): boolean {
-    const entry = this.#context.catalog
+  /** Where a message goes that a stored queue may have already: to that queue, unless its node is back without it. */
+  locatePinned(queue: string, cluster: string, pin: Pin): Destination {
+    const { catalog, fabric } = this.#context
+    const same = catalog
       .queues(queue, cluster)
-      .find(({ node_id }) => node_id === node)
-    return entry !== undefined && isStored(entry) && claimOf(entry) !== undefined
+      .find((entry) => claimOf(entry) === pin.claim && !fabric.nodeProblem(entry.node_id))
+    if (same !== undefined) return { cluster, node: same.node_id }
+    const isAway = fabric.nodeProblem(pin.node) !== undefined || !catalog.node(pin.node)
+    return isAway ? { cluster, node: pin.node } : this.locate(queue, cluster, undefined)
   }
 
-  /** Whether a node can not be reached, or is not known any more. */
-  isAway(node: string): boolean {
+  /** The claim of a node's queue. Undefined: the queue is in memory, is never merged, or can not be reached. */
+  storedClaimAt(queue: string, cluster: string, node: string): string | undefined {
     const { catalog, fabric } = this.#context
-    return fabric.nodeProblem(node) !== undefined || catalog.node(node) === undefined
+    const entry = catalog.queues(queue, cluster).find(({ node_id }) => node_id === node)
+    if (entry === undefined || !isStored(entry)) return undefined
+    return fabric.nodeProblem(node) === undefined ? claimOf(entry) : undefined
   }
 
   /** Another node of this cluster that has a queue. @param visited nodes that do not count */

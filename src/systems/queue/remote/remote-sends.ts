@@ -2,8 +2,8 @@
  * Messages for queues of other nodes, until their nodes have said that they are enqueued.
  *
  * A request that is not acknowledged in time, or whose link or node was lost, is sent again under the same id; a node of this implementation
- * takes it once. It is given up after the message's retries. A request that may have reached a stored queue is pinned to that queue's node
- * (unanswered-sends.ts).
+ * takes it once. It is given up after the message's retries. A request that may have reached a stored queue is pinned to that queue
+ * (send-pins.ts).
  */
 import {
   type Cancel,
@@ -21,9 +21,8 @@ import {
   queuePayloads,
 } from '../../../wire/index.ts'
 import { sendResult } from '../core/send-result.ts'
-import { AWAY_MS_MAX } from '../merging/ownership.ts'
 import type { QueueContext, QueueDirectory } from './queue-directory.ts'
-import { type Pin, UnansweredSends } from './unanswered-sends.ts'
+import { pinKeyOf, SendPins } from './send-pins.ts'
 
 /** No answer came; the node, or the way to it, may be dead. */
 const ACK_TIMEOUT_MS = 60_000
@@ -46,18 +45,18 @@ class RemoteSend {
   readonly request: QueueRequest
   readonly resolve: (result: QueueSendResult) => void
   readonly acknowledgedBy = new Set<string>()
+  readonly pinKey: string
   to: Destination
   /** The neighbour it went to; undefined while it has not left. */
   hop: string | undefined
   /** It may have got there. */
   hasLeft = false
-  /** Set once it has left for a stored queue. */
-  pin: Pin | undefined
   tries = 0
   deadline: DeadlineHandle<RemoteSend> | undefined
 
   constructor(request: QueueRequest, to: Destination, resolve: (result: QueueSendResult) => void) {
     this.request = request
+    this.pinKey = pinKeyOf(request)
     this.to = to
     this.resolve = resolve
   }
@@ -71,7 +70,7 @@ export class RemoteSends {
   /** By acknowledgement token. */
   readonly #pending = new TransientMap<RemoteSend>()
   readonly #deadlines: DeadlineQueue<RemoteSend>
-  readonly #unanswered: UnansweredSends
+  readonly #pins: SendPins
   /** Set while there are pending sends. */
   #cancelLook: Cancel | undefined
   readonly counts = {
@@ -88,7 +87,7 @@ export class RemoteSends {
     this.#context = context
     this.#log = log
     this.#directory = directory
-    this.#unanswered = new UnansweredSends(clock)
+    this.#pins = new SendPins(clock)
     this.#failures = logOncePer({ clock, intervalMs: FAILURE_LOG_INTERVAL_MS })
     this.#deadlines = new DeadlineQueue({
       clock,
@@ -107,6 +106,7 @@ export class RemoteSends {
       this.counts.total_federated_messages++
       const to = this.#directory.locate(request.queue_name, request.target_cluster, undefined)
       const send = new RemoteSend(request, to, resolve)
+      send.hasLeft = this.#pins.get(send.pinKey) !== undefined
       const { ack_token: token } = request
       if (token === null) {
         this.#transmit(send)
@@ -120,7 +120,6 @@ export class RemoteSends {
         resolve(this.#resultOf(request, problem))
         return
       }
-      this.#continueUnanswered(send)
       this.#pending.set(token, send)
       this.#cancelLook ??= this.#context.env.timers.every(LOOK_MS, () => this.#endAllLost())
       this.#transmit(send)
@@ -133,6 +132,7 @@ export class RemoteSends {
     const send = this.#pending.get(ack_token)
     if (send === undefined) return false
     this.counts.acknowledgments_received++
+    this.#pins.delete(send.pinKey)
     if (!success) this.#settle(send, error_message ?? 'refused by its queue')
     else {
       const { size } = send.acknowledgedBy.add(acknowledging_cluster)
@@ -166,35 +166,22 @@ export class RemoteSends {
     this.#deadlines.close()
   }
 
-  /** If the message was sent before and got no answer, it goes to the same node again. */
-  #continueUnanswered(send: RemoteSend): void {
-    const { queue_name: queue, request_id: id, target_cluster: cluster } = send.request
-    const pin = this.#unanswered.take(queue, id)
-    if (pin === undefined) return
-    send.pin = pin
-    send.to = { cluster, node: pin.node }
-    send.hasLeft = true
-  }
-
   /** Where the next try goes. */
-  #destinationOf({ pin, request, to }: RemoteSend): Destination {
-    const isPinned =
-      pin !== undefined &&
-      pin.node === to.node &&
-      this.#context.env.clock.monotonic() < pin.untilMs &&
-      this.#directory.isAway(pin.node)
-    return isPinned
-      ? to
-      : this.#directory.locate(request.queue_name, request.target_cluster, to.node)
+  #destinationOf({ pinKey, request, to }: RemoteSend): Destination {
+    const { queue_name: queue, target_cluster: cluster } = request
+    const pin = this.#pins.get(pinKey)
+    if (pin !== undefined) return this.#directory.locatePinned(queue, cluster, pin)
+    return this.#directory.locate(queue, cluster, to.node)
   }
 
-  #noteLeft(send: RemoteSend): void {
-    const { queue_name: queue, target_cluster: cluster } = send.request
+  /** Tries while the node is away do not renew the pin, so that it ends. */
+  #recordSent(send: RemoteSend): void {
+    const { ack_token: token, queue_name: queue, target_cluster: cluster } = send.request
     const { node } = send.to
     send.hasLeft = true
-    if (node === undefined || node === send.pin?.node) return
-    if (this.#directory.isLasting(queue, cluster, node))
-      send.pin = { node, untilMs: this.#context.env.clock.monotonic() + AWAY_MS_MAX }
+    if (token === null || node === undefined) return
+    const claim = this.#directory.storedClaimAt(queue, cluster, node)
+    if (claim !== undefined) this.#pins.set(send.pinKey, node, claim)
   }
 
   #transmit(send: RemoteSend): void {
@@ -210,7 +197,7 @@ export class RemoteSends {
       },
       send.to,
     )
-    if (send.hop !== undefined) this.#noteLeft(send)
+    if (send.hop !== undefined) this.#recordSent(send)
     if (this.#log.debugOn)
       this.#log.debug(
         `sent queue=${queue} cluster=${cluster} node=${send.to.node ?? '-'} id=${id} try=${send.tries} next=${send.hop ?? 'none'}`,
@@ -242,7 +229,7 @@ export class RemoteSends {
       const what = send.hasLeft
         ? `no acknowledgment after ${send.tries} tries: ${UNKNOWN}`
         : 'fabric_queue_send_failed'
-      this.#giveUp(send, what)
+      this.#settle(send, what)
       return
     }
     this.counts.sends_repeated++
@@ -268,18 +255,11 @@ export class RemoteSends {
     const next = this.#destinationOf(send).node
     if (next !== undefined && next !== node) return false
     const fate = send.hasLeft ? `: ${UNKNOWN}` : ''
-    this.#giveUp(
+    this.#settle(
       send,
       `Queue ${queue} can not be reached: it is on ${node} (${problem.text})${fate}`,
     )
     return true
-  }
-
-  /** Ends a send that got no answer. */
-  #giveUp(send: RemoteSend, error: string): void {
-    const { queue_name: queue, request_id: id } = send.request
-    if (send.pin !== undefined) this.#unanswered.add(queue, id, send.pin)
-    this.#settle(send, error)
   }
 
   #settle(send: RemoteSend, error: string | null): void {
