@@ -80,7 +80,7 @@ export class OwnEntries implements LocalOwner {
     kind: K,
     wanted: readonly EntryOfKind[K][],
   ): FunctionConflictError[] {
-    // An idle node does this again and again. Positions hold until the commit, and cost less than the texts of keys.
+    // This runs periodically, also on an idle node. Positions are stable until the commit, and cheaper to compare than keys.
     const record = this.#record
     const positions = wanted.map((entry) => record.find(kind, entry))
     const kept = new Set(positions)

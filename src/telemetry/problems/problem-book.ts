@@ -29,8 +29,8 @@ export type ProblemHealth = Pick<
 
 interface Entry {
   problem: Problem
-  /** What the id of the problem begins with. */
-  readonly fault: string
+  /** The fault with which the id of the problem begins. */
+  readonly idPrefix: string
   alerts: readonly string[]
   faults: readonly string[]
   /** When it last became more severe, Unix seconds: whoever acknowledged it before did not know that. */
@@ -266,7 +266,7 @@ export class ProblemBook {
       const until = problem.until ?? problem.last_at
       return {
         problem: { ...problem, until },
-        fault: faultOf(problem),
+        idPrefix: faultOf(problem),
         alerts: [],
         faults: [],
         worsenedAt: 0,
@@ -304,7 +304,7 @@ export class ProblemBook {
 
   /** The same problem, if it was there a moment ago. @param since when the fault began, if that is known: after the end of an earlier one it is another */
   #reopened(fault: string, now: number, since = 0): Entry | undefined {
-    const entry = this.#past.findLast((past) => past.fault === fault)
+    const entry = this.#past.findLast((past) => past.idPrefix === fault)
     const until = entry?.problem.until ?? now
     if (entry === undefined || now - until > FLICKER_SECONDS || since > until) return undefined
     this.#past = this.#past.filter((other) => other !== entry)
@@ -406,7 +406,7 @@ function entryOf(
   }
   const entry = known ?? {
     problem,
-    fault: faultOf(problem),
+    idPrefix: faultOf(problem),
     alerts: [],
     faults: [],
     worsenedAt,

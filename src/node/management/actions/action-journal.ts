@@ -104,6 +104,7 @@ export class ActionJournal {
   async #begin(key: string, begun: Kept, work: Work): Promise<Outcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
     const planned = await work.plan?.()
+    // Also after a refused preview: what the order lacked, such as a queue of another node, can appear before it runs.
     const kept = { ...begun, plan: planned === undefined ? null : planOf(begun.order, planned) }
     await this.#keep(key, kept)
     return this.#end(key, kept, work.run)
@@ -145,7 +146,6 @@ export class ActionJournal {
   }
 }
 
-/** An order whose preview was refused may run all the same: what it lacked, such as a queue of another node, can appear in between. */
 function planOf(order: ActionOrder, preview: Outcome): string {
   return isRefused(preview) ? `${actionName(order)} was ordered` : preview.summary
 }

@@ -7,7 +7,7 @@ import { grown } from './slots.ts'
 export const BLOCK_BYTES = 256
 /** Memory is taken from the system in such parts. */
 const SEGMENT_BLOCKS = 4096
-/** The first part is smaller, since many tables stay nearly empty. The numbers of the blocks that it lacks are never used. */
+/** The first part is smaller, since many tables stay nearly empty. The block indexes from here to the second part are unused. */
 const FIRST_SEGMENT_BLOCKS = 128
 const END = -1
 
