@@ -239,7 +239,7 @@ describe('a queue that waits for the node of an older one', () => {
     const options = { default_visibility_timeout_seconds: 240 }
     await fabric.settle(fabric.call(1, 'queue_create', 'jobs', options, null, false, true))
     for (const payload of ['held', 'moved']) await call(1, 'queue_send', 'jobs', payload)
-    await call(1, 'queue_receive', 'jobs')
+    const [held] = (await call(1, 'queue_receive', 'jobs')) as unknown as { message_id: string }[]
     fabric.heal()
     const isMoved = () => queues(0).get('jobs')?.statistics().current_queue_size === 1
     expect(await fabric.until(isMoved, 60_000)).toBe(true)
@@ -247,7 +247,7 @@ describe('a queue that waits for the node of an older one', () => {
     await fabric.advance(100)
     fabric.partition([0], [1, 2])
     await fabric.advance(20_000)
-    return made
+    return { ...made, held }
   }
 
   it('is listed with the command that lets it deliver, which works at any node', async () => {
@@ -265,6 +265,25 @@ describe('a queue that waits for the node of an older one', () => {
     // Consumers have two messages, which come back.
     expect(await fabric.until(() => holders('jobs').length === 1, 600_000)).toBe(true)
     expect(queues(0).get('jobs')?.statistics().current_queue_size).toBe(3)
+  })
+
+  it('leaves the name to the older one when its last message is acknowledged', async () => {
+    const { call, fabric, held, holders } = await setUpHeld()
+    await call(1, 'queue_ack', 'jobs', held?.message_id)
+    expect(await fabric.until(() => holders('jobs').length === 1, 10_000)).toBe(true)
+    await fabric.advance(1_000)
+    for (const index of [1, 2])
+      expect(await call(index, 'queue_create', 'jobs')).toMatchObject({
+        created: false,
+        node_id: fabric.url(0),
+      })
+  })
+
+  it('frees the name when it is deleted', async () => {
+    const { call, fabric, queues } = await setUpHeld()
+    expect(queues(1).remove('jobs')).toBe(true)
+    await fabric.advance(1_000)
+    expect(await call(1, 'queue_list')).toEqual([])
   })
 
   it('delivers by itself after two minutes', async () => {

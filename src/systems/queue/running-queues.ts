@@ -116,8 +116,10 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
       created: (queue) => this.#offers.created(queue),
       removed: (queue) => {
         joined.merging?.removed(queue)
+        const isMerged = queues.moving?.has(queue) === true
+        joined.absent.noteWithdrawal(queue.name, isMerged)
         // One that leaves needs it until its messages are gone.
-        if (queues.moving?.has(queue) !== true) claims?.drop(queue.name).catch(() => {})
+        if (!isMerged) claims?.drop(queue.name).catch(() => {})
         this.#offers.withdraw(queue)
       },
     })

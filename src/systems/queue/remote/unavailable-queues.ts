@@ -57,6 +57,8 @@ export class UnavailableQueues {
   /** By name and node. */
   readonly #queues = new Map<string, Map<string, Remembered>>()
   readonly #deleted = new Map<string, number>()
+  /** Queues of this node that are being withdrawn because their messages moved to another node. */
+  readonly #merged = new Set<string>()
   readonly #stopObserving: () => void
   #size = 0
 
@@ -118,6 +120,12 @@ export class UnavailableQueues {
 
   isDeleted(entry: QueueEntry): boolean {
     return this.#deleted.has(claimOf(entry) ?? '')
+  }
+
+  /** Call this before a queue of this node is withdrawn. One that was merged is no sign that the name was deleted. */
+  noteWithdrawal(queue: string, isMerged: boolean): void {
+    if (isMerged) this.#merged.add(queue)
+    else this.#merged.delete(queue)
   }
 
   report(): UnavailableReport {
@@ -222,6 +230,7 @@ export class UnavailableQueues {
     this.#forget(queue, node)
     if (known !== undefined && targetOf(known.entry) !== undefined) return
     const { clusterId, fabric } = this.#deps
+    if (node === fabric.nodeId && this.#merged.delete(queue)) return
     const isLeft = fabric.catalog
       .queues(queue, clusterId)
       .some(({ node_id: id }) => id === fabric.nodeId || fabric.nodeProblem(id) === undefined)
