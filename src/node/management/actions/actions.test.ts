@@ -428,14 +428,20 @@ describe('an action that is repeated under its key', () => {
 })
 
 describe('a node that is killed while an action runs', () => {
-  it('ends it when it starts again, and records that', async () => {
-    const oak = fabric().node('oak', ['visits'])
-    const ask = await oak.start()
-    const { promise: killed, resolve } = Promise.withResolvers<void>()
-    oak.counters.begun = () => {
+  /** Resolves when an action has begun. That action never ends, as if its node were killed. */
+  function hangNextAction(counters: Counters): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    counters.begun = () => {
       resolve()
       return new Promise(() => {})
     }
+    return promise
+  }
+
+  it('ends it when it starts again, and records that', async () => {
+    const oak = fabric().node('oak', ['visits'])
+    const ask = await oak.start()
+    const killed = hangNextAction(oak.counters)
     void ask(ADD, { id: 'visits', idempotencyKey: 'once' })
     await killed
     oak.counters.begun = () => {}
@@ -455,11 +461,7 @@ describe('a node that is killed while an action runs', () => {
     vi.spyOn(oak.counters.values, 'get').mockImplementationOnce(() => {
       throw new Error('not known yet')
     })
-    const { promise: killed, resolve } = Promise.withResolvers<void>()
-    oak.counters.begun = () => {
-      resolve()
-      return new Promise(() => {})
-    }
+    const killed = hangNextAction(oak.counters)
     void ask(ADD, { id: 'visits' })
     await killed
     oak.counters.begun = () => {}
@@ -494,11 +496,7 @@ describe('a node that is killed while an action runs', () => {
   it('does not repeat what ends with the process, and says so', async () => {
     const oak = fabric().node('oak', ['visits'])
     const ask = await oak.start()
-    const { promise: killed, resolve } = Promise.withResolvers<void>()
-    oak.counters.begun = () => {
-      resolve()
-      return new Promise(() => {})
-    }
+    const killed = hangNextAction(oak.counters)
     void ask('/counter/{id}/hide', { id: 'visits', idempotencyKey: 'once' })
     await killed
     // It would be read by nobody.
@@ -519,11 +517,7 @@ describe('a node that is killed while an action runs', () => {
     await expect(ask(ADD, { id: 'visits' })).rejects.toMatchObject({
       message: expect.stringContaining('the disk is full. Some of it may be done'),
     })
-    const { promise: killed, resolve } = Promise.withResolvers<void>()
-    oak.counters.begun = () => {
-      resolve()
-      return new Promise(() => {})
-    }
+    const killed = hangNextAction(oak.counters)
     void ask(ADD, { id: 'visits' })
     await killed
     oak.counters.begun = () => {

@@ -46,6 +46,7 @@ class RemoteSend {
   readonly resolve: (result: QueueSendResult) => void
   readonly acknowledgedBy = new Set<string>()
   readonly pinKey: string
+  /** Each try chooses the node. */
   to: Destination
   /** The neighbour it went to; undefined while it has not left. */
   hop: string | undefined
@@ -54,10 +55,10 @@ class RemoteSend {
   tries = 0
   deadline: DeadlineHandle<RemoteSend> | undefined
 
-  constructor(request: QueueRequest, to: Destination, resolve: (result: QueueSendResult) => void) {
+  constructor(request: QueueRequest, resolve: (result: QueueSendResult) => void) {
     this.request = request
     this.pinKey = pinKeyOf(request)
-    this.to = to
+    this.to = { cluster: request.target_cluster }
     this.resolve = resolve
   }
 }
@@ -104,8 +105,7 @@ export class RemoteSends {
   send(request: QueueRequest): Promise<QueueSendResult> {
     return new Promise((resolve) => {
       this.counts.total_federated_messages++
-      const to = this.#directory.locate(request.queue_name, request.target_cluster, undefined)
-      const send = new RemoteSend(request, to, resolve)
+      const send = new RemoteSend(request, resolve)
       send.hasLeft = this.#pins.get(send.pinKey) !== undefined
       const { ack_token: token } = request
       if (token === null) {
