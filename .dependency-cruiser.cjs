@@ -1,88 +1,91 @@
 /**
- * The import rules: who may see whom. scripts/rooms.ts lists the rooms, docs/architecture.md explains them.
+ * The import rules: who may see whom. scripts/modules.ts lists the modules, docs/architecture.md explains them.
  *
  * They are read from the sources with swc (`options.parser`); with TypeScript 7 alone dependency-cruiser finds no modules at all
- * and reports a clean house. test/house/import-rules.test.ts guards against that.
+ * and reports no violations. test/tooling/import-rules.test.ts guards against that.
  */
 'use strict'
 
-const { pureRooms: pure, sees } = require('./scripts/rooms.ts')
+const { pureModules: pure, sees } = require('./scripts/modules.ts')
 
 const oneOf = (names) => `(?:${names.join('|')})`
 const tests = '\\.(?:long\\.)?test\\.ts$'
 const realEnv = '^src/base/real-env\\.ts$'
-/** A room is a folder of src/ or of src/systems/. */
-const anyRoom = '(?:systems/)?[^/]+'
+/** A module is a folder of src/ or of src/systems/. */
+const anyModule = '(?:systems/)?[^/]+'
 const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 
+/** Each is loaded by itself, and the version check before anything else, so there is no index.ts. */
+const platformFiles = '^src/platform/'
 const forNodes = '^src/client/for-nodes\\.ts$'
-/** Single files of a room that certain others may import beside its index.ts. */
-const doors = {
+/** Single files of a module that certain others may import beside its index.ts. */
+const extraEntries = {
   client: ['^src/transport/browser\\.ts$', '^src/wire/browser\\.ts$'],
   node: [
     // Its program sends and consumes with the code of clients.
     forNodes,
-    '^src/client-program\\.ts$',
+    platformFiles,
     // What systems declare is loaded without them.
-    `^src/${anyRoom}/system\\.ts$`,
+    `^src/${anyModule}/system\\.ts$`,
     '^src/systems/coordination/default-group/system\\.ts$',
   ],
+  testing: [forNodes],
   debug: ['^src/client-node\\.ts$'],
   cli: ['^src/client-node\\.ts$', '^src/node/definitions\\.ts$'],
 }
 // `src/debug/tools.ts` is a table that every command line reads.
-const lightDoors = [...doors.node, '^src/node/definitions\\.ts$', '^src/debug/tools\\.ts$']
+const lightEntries = [...extraEntries.node, '^src/node/definitions\\.ts$', '^src/debug/tools\\.ts$']
 
 /** Queues and discovery are no such systems: the monitoring service has fixed paths and pages for them. */
 const declared = ['cache', 'dns', 'coordination', 'ledger', 'recovery', 'proposals']
 
 module.exports = {
   forbidden: [
-    ...Object.entries(sees).map(([room, allowed]) => ({
-      name: `downward-only-from-${room.replace('systems/', '')}`,
-      comment: `src/${room} may import ${allowed.length ? allowed.join(', ') : 'no other room'}. Move the code down, or hand it in from above.`,
+    ...Object.entries(sees).map(([module, allowed]) => ({
+      name: `downward-only-from-${module.replace('systems/', '')}`,
+      comment: `src/${module} may import ${allowed.length ? allowed.join(', ') : 'no other module'}. Move the code down, or hand it in from above.`,
       severity: 'error',
-      from: { path: `^src/${room}/`, pathNot: tests },
+      from: { path: `^src/${module}/`, pathNot: tests },
       to: {
         path: '^src/',
-        pathNot: [`^src/${oneOf([room, ...allowed])}/`, ...(doors[room] ?? [])],
+        pathNot: [`^src/${oneOf([module, ...allowed])}/`, ...(extraEntries[module] ?? [])],
       },
     })),
     {
       name: 'only-through-the-index',
-      comment: "A room's index.ts is its whole public face. Export from there what others need.",
+      comment: "A module's index.ts is its whole public face. Export from there what others need.",
       severity: 'error',
-      from: { path: `^src/(${anyRoom})/`, pathNot: '^src/client/' },
+      from: { path: `^src/(${anyModule})/`, pathNot: '^src/client/' },
       to: {
-        path: `^src/${anyRoom}/`,
-        pathNot: ['^src/$1/', `^src/${anyRoom}/index\\.ts$`, ...lightDoors],
+        path: `^src/${anyModule}/`,
+        pathNot: ['^src/$1/', `^src/${anyModule}/index\\.ts$`, ...lightEntries],
       },
     },
     {
       name: 'only-through-the-index-client',
       comment:
-        "A client uses a room's index.ts, and of transport and wire the faces that also run in a browser.",
+        "A client uses a module's index.ts, and of transport and wire the faces that also run in a browser.",
       severity: 'error',
       from: { path: '^src/client/' },
       to: {
-        path: `^src/${anyRoom}/`,
-        pathNot: ['^src/client/', `^src/${anyRoom}/index\\.ts$`, ...doors.client],
+        path: `^src/${anyModule}/`,
+        pathNot: ['^src/client/', `^src/${anyModule}/index\\.ts$`, ...extraEntries.client],
       },
     },
     {
       name: 'only-through-the-index-entries',
-      comment: 'The package entries compose rooms by their index.ts.',
+      comment: 'The package entries compose modules by their index.ts.',
       severity: 'error',
       from: { path: '^src/[^/]+\\.ts$' },
       to: {
-        path: `^src/${anyRoom}/`,
-        pathNot: [`^src/${anyRoom}/index\\.ts$`, ...doors.client, forNodes],
+        path: `^src/${anyModule}/`,
+        pathNot: [`^src/${anyModule}/index\\.ts$`, ...extraEntries.client, forNodes, platformFiles],
       },
     },
     {
       name: 'systems-by-their-definition',
       comment:
-        'The node knows these systems by what they declare. If that does not say enough, extend the contract in src/system/.',
+        'The node knows these systems by what they declare. If that does not say enough, extend the contract in src/systems/contract/.',
       severity: 'error',
       from: {
         path: '^src/',
@@ -97,12 +100,12 @@ module.exports = {
       to: { path: `^src/systems/${oneOf(declared)}/` },
     },
     {
-      name: 'known-rooms-only',
+      name: 'known-modules-only',
       comment:
-        'A new room needs its place in the order: add it to scripts/rooms.ts, and run scripts/gen-docs.ts.',
+        'A new module needs its place in the order: add it to scripts/modules.ts, and run scripts/gen-docs.ts.',
       severity: 'error',
       from: {},
-      to: { path: `^src/${anyRoom}/`, pathNot: `^src/${oneOf(Object.keys(sees))}/` },
+      to: { path: `^src/${anyModule}/`, pathNot: `^src/${oneOf(Object.keys(sees))}/` },
     },
     {
       name: 'no-cycles',
@@ -144,7 +147,7 @@ module.exports = {
       },
     },
     {
-      name: 'pure-rooms-touch-no-world',
+      name: 'pure-modules-touch-no-world',
       comment:
         'Sockets, files, processes and timers are handed in through Env, or the simulator can not replay this code.',
       severity: 'error',

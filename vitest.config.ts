@@ -10,15 +10,15 @@ import { sourcesFolder } from './scripts/bundle-sources.ts'
 const long = '**/*.long.test.ts'
 /** They measure their process, or do to it what others must not see: each has one to itself. Some take so long that they have to begin early. */
 const alone = [
-  'border/**',
+  'input-limits/**',
   'browser/**',
   'cli/monitor-log',
   'dashboard/browser',
   'fabric/processes',
   'interop/fuzz',
-  'monitor/moved-numbers',
+  'monitoring/moved-numbers',
   'node/{growth,process-probe}',
-  'operator/faults',
+  'doctor/faults',
   'storage/full-disk-journal',
 ].map(testFiles)
 
@@ -31,7 +31,7 @@ const simulated = [
   'fabric/{namespace-policy,own-changes,topologies}',
   'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
   'raft/{histories,mixed-groups}',
-  'sim/**',
+  'simulator/**',
 ].map(testFiles)
 
 /** They take long, mostly to wait. They begin early, while the checks and the tests in virtual time keep the cores busy. */
@@ -40,8 +40,8 @@ const early = [
   'cli/{doctor,mpreg}',
   'debug/fabrics',
   'fabric/{socket-fabric,tracing}',
-  'house/packed',
-  'monitor/{acknowledge,alerts-node,drain,node-actions,real-node-checks,silences}',
+  'tooling/packed',
+  'monitoring/{acknowledge,alerts-node,drain,node-actions,real-node-checks,silences}',
   'node/{postgres,system-pages}',
   'queue/{features,one-name-kills}',
   'releases/**',

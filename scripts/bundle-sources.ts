@@ -163,15 +163,15 @@ function loadedTogether(
     for (let id = todo.pop(); id !== undefined; id = todo.pop()) {
       const info = infoOf(id)
       if (info === null || together.has(id)) continue
-      together.set(id, `${name}-${roomOf(id)}`)
+      together.set(id, `${name}-${moduleOf(id)}`)
       todo.push(...info.importedIds)
     }
   }
   return together
 }
 
-/** Each room gets its own file. V8 searches a file's exports one by one whenever it compiles a function, and a whole node has three thousand. */
-function roomOf(id: string): string {
+/** Each module gets its own file. V8 searches a file's exports one by one whenever it compiles a function, and a whole node has three thousand. */
+function moduleOf(id: string): string {
   const [top, ...folders] = path.relative(root, path.dirname(id)).split(path.sep)
   return top === 'src' ? folders.slice(0, folders[0] === 'systems' ? 2 : 1).join('-') : 'packages'
 }

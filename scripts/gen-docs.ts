@@ -1,6 +1,6 @@
 /**
  * Writes the generated part of the documentation: docs/settings.md and docs/metrics.md as a whole, the tables of logs in docs/monitoring.md, the actions in docs/cli.md, the
- * table of rooms in docs/architecture.md, and the tools in docs/testing.md.
+ * table of modules in docs/architecture.md, and the tools in docs/testing.md.
  *
  *     node scripts/gen-docs.ts           write
  *     node scripts/gen-docs.ts --check   write nothing; exit 1 and name the files when they are stale
@@ -8,7 +8,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { debugTools } from '../src/debug/tools.ts'
-import { renderMetricsGuide } from '../src/monitor/index.ts'
+import { renderMetricsGuide } from '../src/http-api/index.ts'
 import { clientActions } from '../src/node/clients/client-actions.ts'
 import { definitions } from '../src/node/definitions.ts'
 import { nodeActions } from '../src/node/management/actions/node-actions.ts'
@@ -16,7 +16,7 @@ import { problemActions } from '../src/node/management/actions/problem-actions.t
 import { silenceActions } from '../src/node/management/actions/silence-actions.ts'
 import { renderSettingsGuide } from '../src/settings/guide.ts'
 import { createLogScopes, diagnosticChannels } from '../src/telemetry/index.ts'
-import { roomLines } from './rooms.ts'
+import { layers } from './modules.ts'
 
 const docs = join(import.meta.dirname, '..', 'docs')
 
@@ -37,7 +37,7 @@ const pages = [
   },
   {
     file: join(docs, 'architecture.md'),
-    render: (old: string) => fill(old, 'rooms', roomTable()),
+    render: (old: string) => fill(old, 'modules', moduleTable()),
   },
   {
     file: join(docs, 'testing.md'),
@@ -98,11 +98,11 @@ function actionTable(): string {
   )
 }
 
-function roomTable(): string {
-  const rows = roomLines.map(
-    ({ holds, rooms }) => `| ${rooms.map((room) => `\`${room}\``).join(', ')} | ${holds} |`,
+function moduleTable(): string {
+  const rows = layers.map(
+    ({ holds, modules }) => `| ${modules.map((module) => `\`${module}\``).join(', ')} | ${holds} |`,
   )
-  return ['| Room | What it contains |', '| --- | --- |', ...rows].join('\n')
+  return ['| Module | What it contains |', '| --- | --- |', ...rows].join('\n')
 }
 
 function toolTable(): string {

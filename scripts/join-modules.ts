@@ -18,7 +18,7 @@ const PLACES = new RegExp(`(["'\`])${PLACE}([^"'\`]+)\\1`, 'g')
 const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
 
 /** Ends the program on a Node.js that is too old. It exports nothing, and must run before all others. */
-const FIRST = 'node-version.js'
+const FIRST = 'platform/node-version.js'
 const FOR_BROWSERS = 'client/index'
 
 /**
@@ -80,7 +80,7 @@ export async function joinModules(dist: string): Promise<void> {
 }
 
 function isLeftOut(id: string): boolean {
-  if (id.startsWith('.') || path.isAbsolute(id)) return path.basename(id) === FIRST
+  if (id.startsWith('.') || path.isAbsolute(id)) return path.basename(id) === path.basename(FIRST)
   return !Object.keys(INCLUDED).some((name) => id === name || id.startsWith(`${name}/`))
 }
 

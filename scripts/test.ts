@@ -66,6 +66,7 @@ const checks: readonly Check[] = [
       `--colors=${colour ? 'force' : 'off'}`,
     ],
   },
+  { title: 'width of comments', script: ['scripts/comment-width.ts'] },
   { title: 'import rules', script: ['scripts/import-rules.ts'] },
   { title: 'dead code', script: ['node_modules/knip/bin/knip.js', '--no-progress'], late: true },
   {

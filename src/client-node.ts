@@ -1,7 +1,7 @@
 /**
  * The client for Node.js: the same as in a browser, with TCP, TLS options and upgrade headers.
  */
-import './node-version.ts'
+import './platform/node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
 import { connectOptions, type WhereNamed } from './client/for-nodes.ts'
 import {
@@ -18,7 +18,7 @@ import {
   type TypedClient,
   type TypedClusterClient,
 } from './client/index.ts'
-import { ownProgram } from './client-program.ts'
+import { ownProgram } from './platform/program-name.ts'
 import { createSocketNetwork, type SocketNetwork } from './transport/index.ts'
 
 export * from './client/index.ts'
@@ -64,7 +64,7 @@ function named<O extends Pick<ClientOptions, 'program'>>(options: O): O {
 /** Where an OpenTelemetry SDK is registered, its tracer is taken; where none is, nothing of that is even loaded. */
 async function traced<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
   if (options?.tracer !== undefined || !isOpenTelemetryRegistered()) return options
-  const { createClientTracer } = await import('./client-tracer.ts')
+  const { createClientTracer } = await import('./platform/client-tracer.ts')
   const { clock } = options.env ?? createRealEnv({ log: silentLog })
   return { ...options, tracer: createClientTracer(clock) }
 }

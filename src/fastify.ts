@@ -8,7 +8,7 @@
  * app.mpreg.stopOnSignals()
  * await app.listen({ port: 3000 })
  */
-import './node-version.ts'
+import './platform/node-version.ts'
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify'
 import {
   attachOptionsOf,

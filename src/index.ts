@@ -74,22 +74,6 @@ export {
   type ResultCaching,
 } from './rpc/index.ts'
 export {
-  type ActionDefinition,
-  type ActionOrder,
-  type ActionOutcome,
-  type ActionSubject,
-  actionsOn,
-  type ClientFrame,
-  type ExplainedKind,
-  type FabricHost,
-  type FabricPart,
-  type System,
-  type SystemDefinition,
-  type SystemFunction,
-  type SystemHost,
-  type SystemMessages,
-} from './system/index.ts'
-export {
   CacheBusyError,
   type CacheCallOptions,
   type CacheEntryView,
@@ -106,6 +90,22 @@ export {
   type NodeCache,
 } from './systems/cache/index.ts'
 export type { FollowedCallOptions, NodeCommands } from './systems/commands/index.ts'
+export {
+  type ActionDefinition,
+  type ActionOrder,
+  type ActionOutcome,
+  type ActionSubject,
+  actionsOn,
+  type ClientFrame,
+  type ExplainedKind,
+  type FabricHost,
+  type FabricPart,
+  type System,
+  type SystemDefinition,
+  type SystemFunction,
+  type SystemHost,
+  type SystemMessages,
+} from './systems/contract/index.ts'
 export {
   type ClusterMetrics,
   clusterFitness,

@@ -8,7 +8,7 @@
  * await ledger.append('oak', [signTransaction(sent, signer)])       // resolves when the block is on disk
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import './node-version.ts'
+import './platform/node-version.ts'
 import { consoleLog, createRealEnv, type Env, MerkleTree } from './base/index.ts'
 import { openChainFile } from './storage/index.ts'
 import {

@@ -14,7 +14,7 @@
  * class AppModule {}
  * ```
  */
-import './node-version.ts'
+import './platform/node-version.ts'
 
 export {
   InjectMpreg,

@@ -17,7 +17,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import './node-version.ts'
+import './platform/node-version.ts'
 import type { WhereNamed } from './client/for-nodes.ts'
 import { type Api, type Client, type Contract, connectWith } from './client/index.ts'
 import type {
@@ -37,12 +37,6 @@ import {
   type FabricOptions,
   simUrl,
 } from './sim/index.ts'
-import {
-  createSocketFabric as createUntypedSocketFabric,
-  type SocketFabric,
-  type SocketFabricOptions,
-  type Topology,
-} from './testing/index.ts'
 import type {
   NodeWith,
   SocketFabricOf,
@@ -51,7 +45,13 @@ import type {
   TestOptions,
   TypedSocketFabric,
   TypedTestFabric,
-} from './testing-types.ts'
+} from './testing/index.ts'
+import {
+  createSocketFabric as createUntypedSocketFabric,
+  type SocketFabric,
+  type SocketFabricOptions,
+  type Topology,
+} from './testing/index.ts'
 
 export {
   type Conditions,
@@ -65,6 +65,13 @@ export {
   SimulationFaultError,
   type Traffic,
 } from './sim/index.ts'
+export type {
+  NodeWith,
+  SocketFabricOf,
+  TestFabricOf,
+  TypedSocketFabric,
+  TypedTestFabric,
+} from './testing/index.ts'
 export {
   bridgedTo,
   clusters,
@@ -77,13 +84,6 @@ export {
   WaitTimeoutError,
   waitUntil,
 } from './testing/index.ts'
-export type {
-  NodeWith,
-  SocketFabricOf,
-  TestFabricOf,
-  TypedSocketFabric,
-  TypedTestFabric,
-} from './testing-types.ts'
 
 export type TestFabric = Fabric<Client>
 

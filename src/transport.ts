@@ -6,7 +6,7 @@
  * await adapter.start(['ws', 'tcp'])
  * console.log(adapter.endpoints())     // { ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
  */
-import './node-version.ts'
+import './platform/node-version.ts'
 import { consoleLog, createRealEnv, defined, type Env, withOwnMethods } from './base/index.ts'
 import {
   type Access,

@@ -5,4 +5,13 @@
 export { freePorts } from './free-ports.ts'
 export { createSocketFabric, type SocketFabric, type SocketFabricOptions } from './socket-fabric.ts'
 export { bridgedTo, clusters, line, ring, star, type Topology } from './topology.ts'
+export type {
+  NodeWith,
+  SocketFabricOf,
+  SocketOptions,
+  TestFabricOf,
+  TestOptions,
+  TypedSocketFabric,
+  TypedTestFabric,
+} from './typed-fabrics.ts'
 export { WaitTimeoutError, waitUntil } from './wait-until.ts'

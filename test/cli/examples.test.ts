@@ -32,7 +32,7 @@ beforeAll(async () => {
   folder = mkdtempSync(path.join(tmpdir(), 'mpreg-examples-'))
   writeFileSync(path.join(folder, 'rules.json'), '[{"namespace":"shop"}]')
   copyFileSync(
-    path.join(root, 'test/scenarios/publications.txt'),
+    path.join(root, 'test/simulator/scenarios/publications.txt'),
     path.join(folder, 'scenario.txt'),
   )
   // Examples name files where the reader is.

@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, onTestFinished } from 'vitest'
-import { createTimeLapse } from '../monitor/time-lapse.ts'
+import { createTimeLapse } from '../monitoring/time-lapse.ts'
 import { startMonitored } from '../support/monitored-node.ts'
 
 /** An hour takes half a minute. */

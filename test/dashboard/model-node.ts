@@ -3,10 +3,10 @@
  * address, and then each second the milliseconds that it has taken so far.
  */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
-import { createMonitorService } from '../../src/monitor/index.ts'
+import { createMonitorService } from '../../src/http-api/index.ts'
 import { pageFolder } from '../../src/node/management/page-folder.ts'
-import { fakeViews } from '../monitor/fake-views.ts'
-import { modelViews, serving } from '../monitor/model-views.ts'
+import { fakeViews } from '../monitoring/fake-views.ts'
+import { modelViews, serving } from '../monitoring/model-views.ts'
 
 /** Of 2,000 nodes, in a second. */
 const BEATS = 67

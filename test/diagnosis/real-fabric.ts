@@ -129,7 +129,7 @@ export async function createRealFabric(
     mkdirSync(folder(name), { recursive: true })
     const file = settingsFile(name, plan)
     const { clockSeconds = 0, diskMegabytes, flags = [], functions = [], release } = plan
-    const clock = new URL('../operator/shifted-clock.ts', import.meta.url).href
+    const clock = new URL('../doctor/shifted-clock.ts', import.meta.url).href
     const program =
       release === undefined
         ? ['--import', SOURCES, REAL_NODE, file, ...functions]

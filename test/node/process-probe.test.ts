@@ -1,6 +1,6 @@
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { createProcessProbe } from '../../src/node/process/process-probe.ts'
+import { createProcessProbe } from '../../src/node/runtime/process-probe.ts'
 
 /** Keeps the event loop from turning until so much processor time is used, however busy the machine is. */
 function block(cpuMs: number): void {

@@ -9,7 +9,7 @@ import {
   RawJson,
 } from '../../src/client-node.ts'
 import { createNode, type Node } from '../../src/node/index.ts'
-import { createCuttingProxy } from '../operator/cutting-proxy.ts'
+import { createCuttingProxy } from '../doctor/cutting-proxy.ts'
 
 let node: Node
 let client: Client

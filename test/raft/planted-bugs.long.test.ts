@@ -10,7 +10,7 @@ describe('the histories of a coordination group', () => {
   it.each(plantedBugs)('show it when $bug', { timeout: 300_000 }, (bug) => {
     const run = spawnSync(
       process.execPath,
-      ['--import', here('../sim/plant-mutation.ts'), here('first-fault.ts')],
+      ['--import', here('../simulator/plant-mutation.ts'), here('first-fault.ts')],
       {
         encoding: 'utf8',
         env: { ...process.env, PLANTED_MUTATION: JSON.stringify(bug) },

@@ -1,5 +1,5 @@
 /** Bugs to plant in the sources of a group. Histories must show each of them. */
-import type { Mutation } from '../sim/mutations.ts'
+import type { Mutation } from '../simulator/mutations.ts'
 
 type PlantedBug = Pick<Mutation, 'bug' | 'file' | 'original' | 'planted'>
 

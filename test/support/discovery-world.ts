@@ -1,4 +1,13 @@
 /** What tests of this room have in common: a node `ws://self:1` of cluster `moss`, with a catalog that is a plain list. */
+
+import {
+  Access,
+  type AccessOptions,
+  NamespacePolicy,
+  type PolicySettings,
+  type TenantOptions,
+  Viewers,
+} from '../../src/authorization/index.ts'
 import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
 import type { CatalogKind, EntryOfKind, MappedNode } from '../../src/fabric/index.ts'
 import {
@@ -10,14 +19,6 @@ import {
 } from '../../src/rpc/index.ts'
 import type { CatalogSource } from '../../src/systems/discovery/catalog-source.ts'
 import type { Command } from '../../src/systems/discovery/queries/query-context.ts'
-import {
-  Access,
-  type AccessOptions,
-  NamespacePolicy,
-  type PolicySettings,
-  type TenantOptions,
-  Viewers,
-} from '../../src/visibility/index.ts'
 import {
   type AccessAuditEntry,
   catalogRecords,

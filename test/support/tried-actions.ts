@@ -1,5 +1,5 @@
 /** Actions of operators, as node oak is asked for them: what they would do, and what they do. */
-import type { ActionDefinition } from '../../src/system/index.ts'
+import type { ActionDefinition } from '../../src/systems/contract/index.ts'
 
 const ORDER = {
   name: 'oak',

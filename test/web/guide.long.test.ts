@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { freePorts } from '../../src/testing/free-ports.ts'
-import { type PackedProject, packCheckout } from '../house/packed.ts'
+import { type PackedProject, packCheckout } from '../tooling/packed.ts'
 import { connected, post } from './web-world.ts'
 
 const PATIENCE = { timeout: 120_000 }

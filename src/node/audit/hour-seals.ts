@@ -10,7 +10,7 @@ import {
   type RecordFiles,
   sealOf,
 } from '../../storage/index.ts'
-import type { SystemHost } from '../../system/index.ts'
+import type { SystemHost } from '../../systems/contract/index.ts'
 import { errorLine } from '../../wire/index.ts'
 
 export interface HourSealsDeps {

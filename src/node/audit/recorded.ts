@@ -1,6 +1,6 @@
 /** Functions by which people change something: each call is recorded before its answer, also if it is refused. */
 import { type Call, type Caller, knownIdentity } from '../../rpc/index.ts'
-import type { ChangesOf, PeoplesChange, SystemFunction } from '../../system/index.ts'
+import type { ChangesOf, PeoplesChange, SystemFunction } from '../../systems/contract/index.ts'
 import { subjects } from '../../telemetry/index.ts'
 import { callerName } from '../management/calls/callers.ts'
 import type { Attempt, Audit } from './audit.ts'

@@ -1,5 +1,5 @@
 /** Who changed what, as a system of a node. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { Audit } from './audit.ts'
 import { auditDoctor } from './doctor.ts'
 import { createHourSeals, type HourSeals } from './hour-seals.ts'

@@ -1,5 +1,5 @@
 /** What operators do to clients. The node to which a client is connected does it. */
-import { type ActionSubject, actionsOn } from '../../system/index.ts'
+import { type ActionSubject, actionsOn } from '../../systems/contract/index.ts'
 import type { ClientControl } from './client-control.ts'
 
 const action = actionsOn<ClientControl>('client')

@@ -1,6 +1,6 @@
 /** What the dashboard shows of hubs: which nodes are hubs, and which clusters use which of them. */
 import type { Hubs } from '../../fabric/index.ts'
-import type { SystemPage, SystemTableRow } from '../../system/index.ts'
+import type { SystemPage, SystemTableRow } from '../../systems/contract/index.ts'
 
 /** Announced by hubs. */
 export const HUB_CAPABILITY = 'hub'

@@ -1,6 +1,6 @@
 /** Hubs as a system of a node: what it declares. The work is done by fabric/hubs. */
 import type { Hubs, HubView } from '../../fabric/index.ts'
-import type { FabricHubs, SystemDefinition } from '../../system/index.ts'
+import type { FabricHubs, SystemDefinition } from '../../systems/contract/index.ts'
 import { counterBy, gaugeBy } from '../../telemetry/index.ts'
 import { hubsDoctor, hubsFacts } from './doctor.ts'
 import { HUB_CAPABILITY, hubRows, hubsPage } from './page.ts'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import { NamespacePolicy, readRules } from '../../authorization/index.ts'
 import { resolveSettings, shownSettings } from '../../settings/index.ts'
-import { NamespacePolicy, readRules } from '../../visibility/index.ts'
 import { changedUntilRestart } from './changed-by-hand.ts'
 
 it('namespace rules are shown as settings, whether a file or an operator gave them', () => {

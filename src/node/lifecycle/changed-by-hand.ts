@@ -1,7 +1,7 @@
 /** What people have changed on a running node by actions and commands, in the form of its settings. */
 import { isDeepStrictEqual } from 'node:util'
+import { readRules } from '../../authorization/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import { readRules } from '../../visibility/index.ts'
 import type { NamespaceRule } from '../../wire/index.ts'
 import type { LogSwitches } from '../monitoring/log-switches.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'

@@ -20,7 +20,7 @@ import {
   type SettingOrigin,
   type SettingsInput,
 } from '../../settings/index.ts'
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { createDiagnostics, createLog } from '../../telemetry/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import {
@@ -36,11 +36,11 @@ import {
   type Urls,
 } from '../definitions.ts'
 import type { MetersDeps } from '../monitoring/meters.ts'
+import { refuseLeftStorage } from '../multiprocess/left-storage.ts'
+import { isSupervisedProcess } from '../multiprocess/messages.ts'
 import { loadStorage } from '../persistence/node-storage.ts'
-import { createStreamSink } from '../process/stream-sink.ts'
-import { refuseLeftStorage } from '../processes/left-storage.ts'
-import { isSupervisedProcess } from '../processes/messages.ts'
 import type { TypedNode } from '../program/typed-node.ts'
+import { createStreamSink } from '../runtime/stream-sink.ts'
 import { type Declarations, declarationsOf, loadSystems } from '../wiring/declarations.ts'
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
@@ -158,7 +158,7 @@ async function assemble(
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
   const supervised =
     network === undefined && isSupervisedProcess()
-      ? await (await import('../processes/supervised-process.ts')).takePlace(resolved.settings)
+      ? await (await import('../multiprocess/supervised-process.ts')).takePlace(resolved.settings)
       : undefined
   const { warnings } = resolved
   const { settings } = supervised ?? resolved

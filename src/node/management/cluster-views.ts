@@ -1,5 +1,5 @@
 /** What the nodes of a cluster show each other and nobody else: records, tokens, log lines and settings. */
-import type { ManagementViews } from '../../monitor/index.ts'
+import type { ManagementViews } from '../../http-api/index.ts'
 import type { NodeRow } from '../../wire/index.ts'
 import type { Audit } from '../audit/audit.ts'
 import type { SettingsInForce } from '../lifecycle/settings-in-force.ts'

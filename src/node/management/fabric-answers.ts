@@ -1,5 +1,5 @@
 /** What several nodes know together: each question goes to those that can answer it, and what does not come in time is left out. */
-import type { ManagementViews } from '../../monitor/index.ts'
+import type { ManagementViews } from '../../http-api/index.ts'
 import type { NodeDetail, NodeRow, RefusalRow, Resolution, RouteAnswer } from '../../wire/index.ts'
 import { functionRows, topicRows } from './fabric/catalog-rows.ts'
 import { clusterEdges } from './fabric/clusters.ts'

@@ -9,7 +9,7 @@ import type {
   LinkStateView,
   ManagementViews,
   ProblemViews,
-} from '../../monitor/index.ts'
+} from '../../http-api/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
 import { createEventRing, type Explanation } from '../../telemetry/index.ts'
 import type { AuditRecord, Change, NodeRow, Problem } from '../../wire/index.ts'

@@ -11,7 +11,7 @@ import {
   ownCall,
   ownCaller,
 } from '../../rpc/index.ts'
-import type { SystemFunction } from '../../system/index.ts'
+import type { SystemFunction } from '../../systems/contract/index.ts'
 import { RawJson, REPORT_FUNCTION } from '../../wire/index.ts'
 
 /** What nodes answer about themselves, by the name of the question. */

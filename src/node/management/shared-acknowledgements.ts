@@ -6,8 +6,8 @@
  */
 
 import { type Cancel, type Env, memberAt } from '../../base/index.ts'
-import type { Acknowledging } from '../../monitor/index.ts'
-import { LOCAL_ACTOR } from '../../monitor/index.ts'
+import type { Acknowledging } from '../../http-api/index.ts'
+import { LOCAL_ACTOR } from '../../http-api/index.ts'
 import { type AcknowledgementTerms, isOnLoopback } from '../../telemetry/index.ts'
 import type { Acknowledgement, Problem } from '../../wire/index.ts'
 import type { NodeProblems } from '../problems/node-problems.ts'

@@ -4,8 +4,8 @@ import {
   type ManagementViews,
   systemRowKey,
   type TimelineQuestion,
-} from '../../monitor/index.ts'
-import type { SystemDefinition } from '../../system/index.ts'
+} from '../../http-api/index.ts'
+import type { SystemDefinition } from '../../systems/contract/index.ts'
 import type { NodeRow, Resolution, SystemRow, Timeline } from '../../wire/index.ts'
 import type { ListedTable } from '../wiring/systems.ts'
 import { type FabricSources, idsOf } from './fabric-sources.ts'

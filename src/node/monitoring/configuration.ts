@@ -1,8 +1,8 @@
 /** How the configuration stands: which policies there are, which of them apply, and what is doubtful about them. */
 import { createHash } from 'node:crypto'
-import type { ConfigurationView } from '../../monitor/index.ts'
+import type { PolicySettings } from '../../authorization/index.ts'
+import type { ConfigurationView } from '../../http-api/index.ts'
 import { type Settings, settingsDocument } from '../../settings/index.ts'
-import type { PolicySettings } from '../../visibility/index.ts'
 import { canonicalJson } from '../../wire/index.ts'
 
 /**

@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
 import type { LogScope } from '../../base/index.ts'
-import type { EvidenceViews } from '../../monitor/index.ts'
+import type { EvidenceViews } from '../../http-api/index.ts'
 import { EvidenceRefusedError } from '../../telemetry/index.ts'
 
 /** What is being taken, and when it began; of the process, not of one node. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import type { ActionOrder } from '../../system/index.ts'
+import type { ActionOrder } from '../../systems/contract/index.ts'
 import { createLog } from '../../telemetry/index.ts'
 import { logActions } from '../management/actions/log-actions.ts'
 import { LogSwitches } from './log-switches.ts'

@@ -1,4 +1,4 @@
-import type { FindHolder } from '../../monitor/index.ts'
+import type { FindHolder } from '../../http-api/index.ts'
 import type { EndpointDetails, NetworkSnapshot } from '../../transport/index.ts'
 import type { Explainer } from '../diagnosis/explainer.ts'
 import type { NodeFacts } from '../diagnosis/node-facts.ts'

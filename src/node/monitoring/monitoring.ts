@@ -12,14 +12,14 @@ import {
   type MountedDashboard,
   type MountPlace,
   mountDashboard,
-} from '../../monitor/index.ts'
+} from '../../http-api/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { clientCertificateName, isWildcardHost, loadHttpsTls } from '../../transport/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import { pageFolder } from '../management/page-folder.ts'
-import { claimPort, releasePort } from '../process/process-ports.ts'
-import { machineViews } from '../processes/machine-view.ts'
-import { createSharedSessions } from '../processes/shared-sessions.ts'
+import { machineViews } from '../multiprocess/machine-view.ts'
+import { createSharedSessions } from '../multiprocess/shared-sessions.ts'
+import { claimPort, releasePort } from '../runtime/process-ports.ts'
 import { tlsFiles } from '../sessions/listeners.ts'
 
 export type MonitoringServer = ReturnType<typeof createMonitoringServer>

@@ -1,5 +1,5 @@
 /** What telemetry remembers, and how much of it there is room for: a store beyond its bound would be a leak. */
-import type { StoreFigures } from '../../monitor/index.ts'
+import type { StoreFigures } from '../../http-api/index.ts'
 import type { NodeTelemetry } from './telemetry.ts'
 
 export function telemetryStores({

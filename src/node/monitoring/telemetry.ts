@@ -4,7 +4,7 @@
  */
 import type { Cancel } from '../../base/index.ts'
 import type { ConnectionEvent } from '../../fabric/index.ts'
-import { createAlertBackends } from '../../monitor/index.ts'
+import { createAlertBackends } from '../../http-api/index.ts'
 import {
   ALERT_PRESETS,
   type AlertMetric,

@@ -1,7 +1,7 @@
 /** The node as the monitoring service shows it: each number is read from its source on request. */
 import type { LogLevel } from '../../base/index.ts'
 import type { MemberState } from '../../fabric/index.ts'
-import type { GraphView, MonitorViews } from '../../monitor/index.ts'
+import type { GraphView, MonitorViews } from '../../http-api/index.ts'
 import { type Discovery, discoverySystem } from '../../systems/discovery/index.ts'
 import {
   AlertNotFoundError,

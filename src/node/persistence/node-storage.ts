@@ -1,6 +1,6 @@
 /** Where a node keeps its state, as its settings say. */
 import type { NodeStorage } from '../../storage/index.ts'
-import type { Machine } from '../process/machine.ts'
+import type { Machine } from '../runtime/machine.ts'
 import type { StorageSettings } from './storage-directory.ts'
 
 export type StoragePlace = ReturnType<typeof createNodeStorage>

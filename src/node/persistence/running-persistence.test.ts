@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import { CATALOG_KINDS } from '../../fabric/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
-import type { FabricHost, SystemHost } from '../../system/index.ts'
+import type { FabricHost, SystemHost } from '../../systems/contract/index.ts'
 import { createPersistence } from './running-persistence.ts'
 
 it('what a node knows of others is stored fresh, also after quiet hours and at its end', async () => {

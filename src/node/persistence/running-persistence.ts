@@ -2,7 +2,7 @@ import type { LogScope } from '../../base/index.ts'
 import { CATALOG_KINDS, type CatalogKind, type KeySnapshotStore } from '../../fabric/index.ts'
 import { BacklogStore } from '../../pubsub/index.ts'
 import type { NodeStorage, StateStorage } from '../../storage/index.ts'
-import type { FabricHost, System, SystemHost } from '../../system/index.ts'
+import type { FabricHost, System, SystemHost } from '../../systems/contract/index.ts'
 import {
   type CatalogSnapshot,
   catalogSnapshot,

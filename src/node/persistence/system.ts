@@ -1,5 +1,5 @@
 /** What a node keeps over a restart, as a system. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { storageDoctor } from './doctor.ts'
 import type { Persistence, PersistenceSnapshot } from './running-persistence.ts'
 

@@ -6,7 +6,7 @@
 import { type Clock, copiedText } from '../../base/index.ts'
 import type { CatalogEntry, CatalogKey, CatalogKind } from '../../fabric/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import type { ForeignOffer, ForeignOffers } from '../../system/index.ts'
+import type { ForeignOffer, ForeignOffers } from '../../systems/contract/index.ts'
 import type { FunctionEntry, QueueEntry } from '../../wire/index.ts'
 import { unfitCandidate } from '../diagnosis/unfit-candidate.ts'
 

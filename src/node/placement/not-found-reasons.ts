@@ -2,15 +2,16 @@
  * What a caller is told about a function that no known node can run: no more than it may discover. In a namespace that is hidden from the caller, the
  * answer does not show whether there is such a function.
  */
-import type { Absence } from '../../rpc/index.ts'
-import type { ForeignOffers, SystemDefinition } from '../../system/index.ts'
-import { nearestName, type RefusalLedger } from '../../telemetry/index.ts'
+
 import {
   governedNames,
   type Viewer,
   type Visibility,
   viewerDenial,
-} from '../../visibility/index.ts'
+} from '../../authorization/index.ts'
+import type { Absence } from '../../rpc/index.ts'
+import type { ForeignOffers, SystemDefinition } from '../../systems/contract/index.ts'
+import { nearestName, type RefusalLedger } from '../../telemetry/index.ts'
 import type { FabricPlacement } from './fabric-placement.ts'
 import { refusalsAtCatalog } from './recorded-refusals.ts'
 

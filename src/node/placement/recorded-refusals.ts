@@ -1,13 +1,14 @@
 /** Why no function was found for a command: reads the reasons from the refusal ledger, and records new ones there. */
+
+import type { NamespacePolicy } from '../../authorization/index.ts'
 import {
   type Candidate,
   mismatches,
   type NotFoundExplanation,
   type Selector,
 } from '../../rpc/index.ts'
-import type { ForeignOffers } from '../../system/index.ts'
+import type { ForeignOffers } from '../../systems/contract/index.ts'
 import type { Refusal, RefusalLedger, WantedFunction } from '../../telemetry/index.ts'
-import type { NamespacePolicy } from '../../visibility/index.ts'
 import type { RemovedFunctions } from './removed-functions.ts'
 
 export interface RefusalSources {

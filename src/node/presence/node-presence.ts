@@ -7,7 +7,7 @@ import {
   topicProblem,
   type Watcher,
 } from '../../pubsub/index.ts'
-import type { FabricHost, FabricPart, SystemHost } from '../../system/index.ts'
+import type { FabricHost, FabricPart, SystemHost } from '../../systems/contract/index.ts'
 import {
   encodeMessage,
   encodePresenceReport,

@@ -1,5 +1,5 @@
 /** Who listens to a topic, as a system of a node. The protocol is in pubsub/presence. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { counter, gauge, metricTable } from '../../telemetry/index.ts'
 import type { NodePresence } from './node-presence.ts'
 

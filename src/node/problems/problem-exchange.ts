@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../base/index.ts'
 import type { FunctionOptions } from '../../rpc/index.ts'
-import type { SystemFunction } from '../../system/index.ts'
+import type { SystemFunction } from '../../systems/contract/index.ts'
 import { factsOf, isKnownCommand, SEVERITIES, type Suspicion } from '../../telemetry/index.ts'
 import { type Acknowledgement, PROBLEMS_FUNCTION } from '../../wire/index.ts'
 

@@ -12,7 +12,7 @@ import {
   type QueueManagement,
   type RunFrame,
 } from '../../client/for-nodes.ts'
-import { ownProgram } from '../../client-program.ts'
+import { ownProgram } from '../../platform/program-name.ts'
 import { ownCaller } from '../../rpc/index.ts'
 import { decodeRpcRequest, parseFrame } from '../../wire/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'

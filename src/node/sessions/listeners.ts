@@ -17,7 +17,7 @@ import {
   type RemoteIdentity,
   type TlsOptions,
 } from '../../transport/index.ts'
-import { claimPort, releasePort } from '../process/process-ports.ts'
+import { claimPort, releasePort } from '../runtime/process-ports.ts'
 
 export interface ListenersDeps {
   readonly env: Env

@@ -1,4 +1,6 @@
 /** Everything that is published on a node: by clients, by the node itself, by running requests. Decides what is admitted, and who gets it. */
+
+import type { TokenRights } from '../../authorization/index.ts'
 import type { Env, Tracer } from '../../base/index.ts'
 import {
   deliverTraced,
@@ -10,7 +12,6 @@ import {
 import type { Caller } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { RefusalLedger } from '../../telemetry/index.ts'
-import type { TokenRights } from '../../visibility/index.ts'
 import {
   encodeMessage,
   encodeValidated,

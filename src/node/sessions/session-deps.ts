@@ -1,10 +1,11 @@
 /** The parts of a node that its sessions use. */
+
+import type { Visibility } from '../../authorization/index.ts'
 import type { Env } from '../../base/index.ts'
 import type { AcceptedPeer } from '../../fabric/index.ts'
 import type { Exchange, SharedBacklog } from '../../pubsub/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { Connection } from '../../transport/index.ts'
-import type { Visibility } from '../../visibility/index.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
 import type { Systems } from '../wiring/systems.ts'
 import type { AdmittedRequests } from './admitted-requests.ts'

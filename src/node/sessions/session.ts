@@ -33,7 +33,7 @@ import {
   type Subscription,
   scanRpcRequest,
 } from '../../wire/index.ts'
-import type { ClientCalls } from '../processes/calls/client-calls.ts'
+import type { ClientCalls } from '../multiprocess/calls/client-calls.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
 import { SubscriptionError } from './in-process-subscriptions.ts'
 import type { SessionDeps } from './session-deps.ts'

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type Env } from '../../base/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
-import type { FabricPart } from '../../system/index.ts'
+import type { FabricPart } from '../../systems/contract/index.ts'
 import { type OutboundFrame, SILENCE_MINUTES_MAX, type Silence } from '../../wire/index.ts'
 import { Silences } from './silences.ts'
 

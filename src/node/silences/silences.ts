@@ -5,7 +5,7 @@
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../storage/index.ts'
-import type { FabricHost, FabricPart, SystemHost } from '../../system/index.ts'
+import type { FabricHost, FabricPart, SystemHost } from '../../systems/contract/index.ts'
 import {
   errorLine,
   readSilences,

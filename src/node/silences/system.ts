@@ -1,5 +1,5 @@
 /** Silences for planned work, as a system of a node. Each node has it: also one that is not monitored passes them on. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../../systems/contract/index.ts'
 import type { Silences } from './silences.ts'
 
 export const silencesSystem: SystemDefinition<Silences, undefined> = {

@@ -1,6 +1,6 @@
 /** What admins can do to signed tokens. Any node does it for all. */
 import { Type } from 'typebox'
-import { actionsOn } from '../../system/index.ts'
+import { actionsOn } from '../../systems/contract/index.ts'
 import { MANAGEMENT_ROLES, type ManagementRole } from '../../wire/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
 import { isTokenId } from './token-keys.ts'

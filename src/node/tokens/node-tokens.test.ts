@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import type { FabricHost, SystemHost } from '../../system/index.ts'
+import type { FabricHost, SystemHost } from '../../systems/contract/index.ts'
 import type { RevokedToken } from '../../wire/index.ts'
 import { NodeTokens } from './node-tokens.ts'
 

@@ -7,7 +7,7 @@
 import type { Cancel, LogScope } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../storage/index.ts'
-import type { FabricHost, FabricPart, SystemHost } from '../../system/index.ts'
+import type { FabricHost, FabricPart, SystemHost } from '../../systems/contract/index.ts'
 import { errorLine, type ManagementRole, REVOKER_MAX, type RevokedToken } from '../../wire/index.ts'
 import { RevocationExchange } from './revocation-exchange.ts'
 import { REVOCATIONS_FULL, Revocations } from './revocations.ts'

@@ -4,7 +4,7 @@ import {
   type FindHolder,
   type FoundHolder,
   type ShownCredentials,
-} from '../../monitor/index.ts'
+} from '../../http-api/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { RemoteIdentity } from '../../transport/index.ts'
 import type { NodeTokens } from './node-tokens.ts'

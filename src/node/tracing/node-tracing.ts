@@ -10,7 +10,7 @@ import {
   createTracer,
   type SpanRecorder,
 } from '../../telemetry/index.ts'
-import { SOFTWARE_VERSION } from '../process/software-version.ts'
+import { SOFTWARE_VERSION } from '../runtime/software-version.ts'
 import type { Otlp } from './otlp.ts'
 
 export interface NodeTracingDeps {

@@ -1,7 +1,7 @@
 /** Functions of every node, whatever systems it has. Their function id equals their name: other nodes drop them otherwise. */
 import type { PeerViews } from '../../fabric/index.ts'
 import type { Call } from '../../rpc/index.ts'
-import type { SystemFunction } from '../../system/index.ts'
+import type { SystemFunction } from '../../systems/contract/index.ts'
 import { encodeJson, RawJson } from '../../wire/index.ts'
 
 /**

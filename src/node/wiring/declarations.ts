@@ -1,7 +1,12 @@
 /** What follows from the definitions of systems without a node: which are loaded, and what they declare together. */
 import { type BuiltinFunctions, createBuiltinFunctions } from '../../rpc/index.ts'
 import type { Settings, Subsystem } from '../../settings/index.ts'
-import type { ActionDefinition, System, SystemDefinition, SystemHost } from '../../system/index.ts'
+import type {
+  ActionDefinition,
+  System,
+  SystemDefinition,
+  SystemHost,
+} from '../../systems/contract/index.ts'
 import { createLogScopes, type LogScopes, type SystemDoctor } from '../../telemetry/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import { definitions } from '../definitions.ts'

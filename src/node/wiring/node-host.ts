@@ -2,6 +2,8 @@
  * The parts of a node that exist from its creation on, each made after those it needs. With them a node runs functions, publishes and has queues
  * by itself; `join` adds what other nodes have.
  */
+
+import { Visibility } from '../../authorization/index.ts'
 import type { Env, Tracer } from '../../base/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../fabric/index.ts'
 import { type Exchange, type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
@@ -9,18 +11,17 @@ import { type Absence, type CallMiddleware, Executor, Registry } from '../../rpc
 import type { Settings } from '../../settings/index.ts'
 import { journalsOf, type NodeStorage, StorageError } from '../../storage/index.ts'
 import { createRefusalLedger, type Diagnostics, type RefusalLedger } from '../../telemetry/index.ts'
-import { Visibility } from '../../visibility/index.ts'
 import { namedSystems } from '../definitions.ts'
 import { Drain } from '../lifecycle/drain.ts'
 import type { Meters, MetersDeps } from '../monitoring/meters.ts'
+import { machineViews } from '../multiprocess/machine-view.ts'
 import { createNodeStorage, type StoragePlace } from '../persistence/node-storage.ts'
 import { type FabricFunctions, FabricPlacement } from '../placement/fabric-placement.ts'
 import { createForeignOffers, type ForeignOfferBook } from '../placement/foreign-offers.ts'
 import { createNotFoundReasons } from '../placement/not-found-reasons.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
 import { presenceSystem } from '../presence/system.ts'
-import type { Machine } from '../process/machine.ts'
-import { machineViews } from '../processes/machine-view.ts'
+import type { Machine } from '../runtime/machine.ts'
 import { InProcessSubscriber, subscribeInProcess } from '../sessions/in-process-subscriptions.ts'
 import { Publications } from '../sessions/publications.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'

@@ -5,7 +5,7 @@
 import type { RoleHandler } from '../../fabric/index.ts'
 import { SharedBacklog } from '../../pubsub/index.ts'
 import type { Call } from '../../rpc/index.ts'
-import type { FabricHost } from '../../system/index.ts'
+import type { FabricHost } from '../../systems/contract/index.ts'
 import {
   createSlowConsumerWatch,
   createStallWatch,
@@ -22,11 +22,11 @@ import {
 import { createFabricCensus } from '../diagnosis/fabric-census.ts'
 import { LostNodes } from '../diagnosis/lost-nodes.ts'
 import { SilentLinks } from '../diagnosis/silent-links.ts'
+import type { ClientPort } from '../multiprocess/calls/client-calls.ts'
+import type { MachineCalls } from '../multiprocess/calls/machine-calls.ts'
 import { nodeProblem } from '../placement/node-problem.ts'
 import { RemoteCalls } from '../placement/remote-calls.ts'
 import { RemovedFunctions } from '../placement/removed-functions.ts'
-import type { ClientPort } from '../processes/calls/client-calls.ts'
-import type { MachineCalls } from '../processes/calls/machine-calls.ts'
 import { AdmittedRequests } from '../sessions/admitted-requests.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
 import { CLIENT_ROLES, DialedSessions } from '../sessions/dialed-sessions.ts'

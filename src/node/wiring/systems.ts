@@ -1,7 +1,7 @@
 /** The systems of a node: created from their definitions, and seen as one by the parts of the node. */
 import { isThenable, withOwnMethods } from '../../base/index.ts'
 import type { Offers, RoleHandler } from '../../fabric/index.ts'
-import type { SystemView } from '../../monitor/index.ts'
+import type { SystemView } from '../../http-api/index.ts'
 import {
   type FunctionOptions,
   type RegisteredFunction,
@@ -21,7 +21,7 @@ import type {
   SystemOffers,
   SystemTable,
   Unfinished,
-} from '../../system/index.ts'
+} from '../../systems/contract/index.ts'
 import type { Explanation } from '../../telemetry/index.ts'
 import { type FabricMessage, InvalidOptionError } from '../../wire/index.ts'
 import type { Audit } from '../audit/audit.ts'

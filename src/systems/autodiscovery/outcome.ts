@@ -1,6 +1,6 @@
 /** What has become of each node that a source lists: linked, waiting, or refused, and by whose rules. */
 import type { DialExplanation } from '../../fabric/index.ts'
-import type { FabricHost } from '../../system/index.ts'
+import type { FabricHost } from '../contract/index.ts'
 import type { SourceStatus } from './finder.ts'
 import type { FoundCluster } from './source.ts'
 

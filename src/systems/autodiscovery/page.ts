@@ -1,5 +1,5 @@
 /** What the dashboard shows of the registries in which nodes look for each other. */
-import type { SystemPage, SystemTableRow } from '../../system/index.ts'
+import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import type { SourceStatus } from './finder.ts'
 import { type FoundFacts, foundNodes, type OutcomeCode } from './outcome.ts'
 import type { RegistrationStatus } from './registrar.ts'

@@ -1,6 +1,6 @@
 /** The sources of a running node: what they list goes to the dialler, and the node's own entry is kept where that is wanted. */
 import { describeThrown, isDnsPeerUrl } from '../../base/index.ts'
-import type { FabricHost, System, SystemHost } from '../../system/index.ts'
+import type { FabricHost, System, SystemHost } from '../contract/index.ts'
 import { discoveryTroubles, refusedClusters } from './doctor.ts'
 import { explainFound } from './explain.ts'
 import { Finder, foundUrls } from './finder.ts'

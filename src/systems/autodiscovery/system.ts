@@ -1,6 +1,6 @@
 /** Finding seeds and clusters where they are registered, as a system of a node. */
 import { isDnsPeerUrl } from '../../base/index.ts'
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { autodiscoveryDoctor } from './doctor.ts'
 import type { Finder } from './finder.ts'
 import { type AutodiscoverySnapshot, autodiscoveryMetrics } from './metrics.ts'

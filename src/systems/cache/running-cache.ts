@@ -1,6 +1,6 @@
 /** The cache of a node that has one. Other nodes do not load this file. */
 import type { Cancel } from '../../base/index.ts'
-import type { FabricHost, System, SystemHost } from '../../system/index.ts'
+import type { FabricHost, System, SystemHost } from '../contract/index.ts'
 import { Notifications } from './events/notifications.ts'
 import { eventfulLevels, eventfulRequests } from './events/operations.ts'
 import { CacheTopics } from './events/topics.ts'

@@ -1,5 +1,5 @@
 /** The cache as a system of a node. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { CACHE_COLUMNS } from './monitoring/columns.ts'
 import { cacheDoctor } from './monitoring/doctor.ts'
 import { type CacheSnapshot, cacheMetrics } from './monitoring/metrics.ts'

@@ -2,8 +2,9 @@
  * Topics on which a request with an `id` reports: how far it is, its partial results, its result or its failure. The names and members are those that
  * all implementations have for them.
  */
-import type { SystemHost } from '../../system/index.ts'
+
 import { encodeMessage, float, RawJson } from '../../wire/index.ts'
+import type { SystemHost } from '../contract/index.ts'
 
 const PREFIX = 'mpreg.rpc.request.'
 

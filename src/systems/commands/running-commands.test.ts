@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
+import { TokenRights } from '../../authorization/index.ts'
 import { createVirtualEnv } from '../../base/index.ts'
 import { TopicExchange } from '../../pubsub/index.ts'
-import type { ClientFrame, FabricHost, SystemHost } from '../../system/index.ts'
-import { TokenRights } from '../../visibility/index.ts'
 import { encodeRpcRequest, followedFrame, parseFrame } from '../../wire/index.ts'
+import type { ClientFrame, FabricHost, SystemHost } from '../contract/index.ts'
 import { RunningCommands } from './running-commands.ts'
 
 function createCommands(rights?: TokenRights) {

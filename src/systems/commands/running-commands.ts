@@ -1,7 +1,6 @@
 /** Follows requests of clients and of the node's own program. */
 import type { LogScope } from '../../base/index.ts'
 import type { Wait } from '../../rpc/index.ts'
-import type { ClientFrame, FabricHost, FabricPart, System, SystemHost } from '../../system/index.ts'
 import {
   cancelFrame,
   decodeFollow,
@@ -13,6 +12,7 @@ import {
   takenFrame,
   type WaitRequest,
 } from '../../wire/index.ts'
+import type { ClientFrame, FabricHost, FabricPart, System, SystemHost } from '../contract/index.ts'
 import { createAsking } from './asking.ts'
 import { explainRequest } from './explain.ts'
 import { FollowedRequest, type Follower } from './followed-request.ts'

@@ -1,5 +1,5 @@
 /** Commands that wait, and requests that are followed while they run, as a system of a node. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { type CommandsSnapshot, commandsMetrics } from './metrics.ts'
 import type { NodeCommands } from './node-commands.ts'
 

@@ -3,8 +3,8 @@
  * yet, and then runs as a Raft member (raft/group.ts). While it leads, it also answers the requests of programs (requests/leader-service.ts).
  */
 import { comparableNodeUrl, type LogScope } from '../../base/index.ts'
-import type { FabricHost, SystemHost } from '../../system/index.ts'
 import { CoordinationInputError } from '../../wire/index.ts'
+import type { FabricHost, SystemHost } from '../contract/index.ts'
 import { CoordinationSetupError, DamagedMemberError, NotLeaderError } from './errors.ts'
 import type { ExplainedLeader } from './explain.ts'
 import { Bootstrap, memberId, nodeOf } from './raft/bootstrap.ts'

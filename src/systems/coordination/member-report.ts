@@ -1,5 +1,5 @@
 /** What people see of this node's member: `mpreg raft status`, the dashboard, metrics, and the facts of the doctor. */
-import type { SystemHost, SystemTableRow } from '../../system/index.ts'
+import type { SystemHost, SystemTableRow } from '../contract/index.ts'
 import type { CoordinationMember } from './coordination-member.ts'
 import { lockRows, settingRows } from './page.ts'
 import { nodeOf } from './raft/bootstrap.ts'

@@ -1,8 +1,8 @@
 /** The coordination system of a node that has a member of the group. Other nodes do not load this file. */
 import { type Coordination, comparableNodeUrl, createCoordination } from '../../base/index.ts'
 import { type Call, forNodes } from '../../rpc/index.ts'
-import type { FabricHost, FabricPart, System, SystemHost } from '../../system/index.ts'
 import { OutcomeUnknownError } from '../../wire/index.ts'
+import type { FabricHost, FabricPart, System, SystemHost } from '../contract/index.ts'
 import { CoordinationMember, pythonProblem } from './coordination-member.ts'
 import { NotLeaderError } from './errors.ts'
 import { explainLeader, explainLock } from './explain.ts'

@@ -1,8 +1,8 @@
 /** What operators do to what a node shows of the fabric, as the table of actions has it. */
 import { Type } from 'typebox'
 import { counted } from '../../base/index.ts'
-import { type ActionOutcome, actionsOn } from '../../system/index.ts'
 import { type NamespaceRule, namespaceRule, type QueryFields } from '../../wire/index.ts'
+import { type ActionOutcome, actionsOn } from '../contract/index.ts'
 import type { Discovery } from './running-discovery.ts'
 
 const action = actionsOn<Discovery>('node')

@@ -2,9 +2,10 @@
  * Namespace rules over restarts, with who checked or changed them. An entry is written together with the rules it led to, so that neither is there
  * without the other.
  */
+
+import { type NamespacePolicy, type PolicySettings, readRules } from '../../authorization/index.ts'
 import type { LogScope } from '../../base/index.ts'
 import { readIntact, type StateStorage, StorageError } from '../../storage/index.ts'
-import { type NamespacePolicy, type PolicySettings, readRules } from '../../visibility/index.ts'
 import { namespaceRule, type PolicyAuditEntry, policyAuditEntry } from '../../wire/index.ts'
 
 const LOG = 'namespace_policy'

@@ -1,7 +1,8 @@
 /** Discovery of a running node: the functions that answer questions, and the streams it publishes and follows. */
-import type { FabricHost, System, SystemHost } from '../../system/index.ts'
-import { governedNames, type PolicySettings, viewerDenial } from '../../visibility/index.ts'
+
+import { governedNames, type PolicySettings, viewerDenial } from '../../authorization/index.ts'
 import { float } from '../../wire/index.ts'
+import type { FabricHost, System, SystemHost } from '../contract/index.ts'
 import type { DiscoverySystemSnapshot } from './metrics.ts'
 import { PolicyLog } from './policy-log.ts'
 import { createCatalogQuery } from './queries/catalog-query.ts'

@@ -1,6 +1,7 @@
 /** Discovery as a system of a node: what it declares. */
-import type { ChangesOf, SystemDefinition } from '../../system/index.ts'
+
 import { type QueryFields, queryText } from '../../wire/index.ts'
+import type { ChangesOf, SystemDefinition } from '../contract/index.ts'
 import { discoveryActions } from './discovery-actions.ts'
 import { type DiscoverySystemSnapshot, discoveryMetrics } from './metrics.ts'
 import { DISCOVERY_FUNCTIONS } from './queries/query-function.ts'

@@ -1,16 +1,16 @@
 /** What the catalog offers, by the names that the DNS has for it: made when somebody asks, and again when the catalog has changed. */
 import { isIP } from 'node:net'
-import type { Clock } from '../../base/index.ts'
-import type { CatalogEntry, CatalogKind, Membership } from '../../fabric/index.ts'
-import type { CatalogReader } from '../../system/index.ts'
 import {
   governedNames,
   type NamespacePolicy,
   summaryOfEntry,
   type Viewer,
   viewerDenial,
-} from '../../visibility/index.ts'
+} from '../../authorization/index.ts'
+import type { Clock } from '../../base/index.ts'
+import type { CatalogEntry, CatalogKind, Membership } from '../../fabric/index.ts'
 import { namespaceOf } from '../../wire/index.ts'
+import type { CatalogReader } from '../contract/index.ts'
 import { type Endpoint, endpointAtNode, endpointOfService } from './endpoint.ts'
 import { type AskedName, dottedName, nodeLabel } from './names.ts'
 

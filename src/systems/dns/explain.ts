@@ -1,11 +1,12 @@
 /** Who has a service, and why it is found or not. */
-import type { FabricHost } from '../../system/index.ts'
+
 import {
   didYouMean,
   type ExplainedCandidate,
   type Explanation,
   inOrderOfChoice,
 } from '../../telemetry/index.ts'
+import type { FabricHost } from '../contract/index.ts'
 import { dottedName } from './names.ts'
 import type { Registry } from './registry.ts'
 

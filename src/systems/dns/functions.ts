@@ -1,7 +1,7 @@
 /** The functions by which clients register services and find them. */
 import { type Call, requestFunction } from '../../rpc/index.ts'
-import type { SystemFunction, SystemHost } from '../../system/index.ts'
 import { float, QueryError, type QueryFields, queryText, RawJson } from '../../wire/index.ts'
+import type { SystemFunction, SystemHost } from '../contract/index.ts'
 import type { Registry } from './registry.ts'
 import { type Service, serviceOf } from './service.ts'
 

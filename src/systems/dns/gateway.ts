@@ -1,8 +1,8 @@
 /** The sockets of the gateway: datagrams, and connections over which several questions may come. */
 import { createServer, type Socket } from 'node:net'
+import type { Access, Viewer } from '../../authorization/index.ts'
 import { describeThrown, type Env, KeyedRateLimiter } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import type { Access, Viewer } from '../../visibility/index.ts'
 import type { Answers } from './answers.ts'
 import { listenOnBoth } from './listen.ts'
 import { type Question, type ResponseCode, readQuestion, writeAnswer } from './message.ts'

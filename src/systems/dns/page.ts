@@ -1,5 +1,5 @@
 /** What the dashboard shows of services, and of the gateways that answer for them. */
-import type { SystemPage } from '../../system/index.ts'
+import type { SystemPage } from '../contract/index.ts'
 
 /** Announced by nodes with a gateway. */
 export const GATEWAY_CAPABILITY = 'dns_gateway'

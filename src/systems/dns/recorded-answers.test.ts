@@ -1,10 +1,10 @@
 /** Answers are those of a Python node, byte for byte, wherever it has something to answer. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { NamespacePolicy } from '../../authorization/index.ts'
 import { createVirtualEnv } from '../../base/index.ts'
 import { resolveSettings } from '../../settings/index.ts'
-import type { CatalogReader } from '../../system/index.ts'
-import { NamespacePolicy } from '../../visibility/index.ts'
+import type { CatalogReader } from '../contract/index.ts'
 import { Answers } from './answers.ts'
 import { Directory } from './directory.ts'
 import { readQuestion, writeAnswer } from './message.ts'

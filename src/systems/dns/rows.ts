@@ -1,8 +1,9 @@
 /** What the dashboard lists: the services of the fabric, whether each is found, and what the gateway of this node has done. */
+
+import { governedNames, type Viewer, viewerDenial } from '../../authorization/index.ts'
 import { hostForUrl } from '../../base/index.ts'
-import type { FabricHost, SystemHost, SystemTableRow } from '../../system/index.ts'
-import { governedNames, type Viewer, viewerDenial } from '../../visibility/index.ts'
 import type { DnsGatewayStatus, ServiceEntry } from '../../wire/index.ts'
+import type { FabricHost, SystemHost, SystemTableRow } from '../contract/index.ts'
 import { dottedName } from './names.ts'
 import type { Registry } from './registry.ts'
 

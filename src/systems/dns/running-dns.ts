@@ -1,8 +1,9 @@
 /** The services of a running node, and its DNS gateway if it has one. */
+
+import type { Viewer } from '../../authorization/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import type { FabricHost, System, SystemHost } from '../../system/index.ts'
-import type { Viewer } from '../../visibility/index.ts'
 import type { DnsGatewayStatus } from '../../wire/index.ts'
+import type { FabricHost, System, SystemHost } from '../contract/index.ts'
 import { explainOneService } from './explain.ts'
 import { dnsFunctions } from './functions.ts'
 import type { Gateway } from './gateway.ts'

@@ -1,6 +1,7 @@
 /** Services by name, and the DNS gateway that answers for them, as a system of a node. */
-import type { ChangesOf, SystemDefinition } from '../../system/index.ts'
+
 import { queryText } from '../../wire/index.ts'
+import type { ChangesOf, SystemDefinition } from '../contract/index.ts'
 import { dnsDoctor } from './doctor.ts'
 import { type DnsSnapshot, dnsMetrics } from './metrics.ts'
 import type { NodeServices } from './node-services.ts'

@@ -1,5 +1,5 @@
 /** The ledger as a system of a node. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { ledgerDoctor } from './node/doctor.ts'
 import { type LedgerSnapshot, ledgerMetrics } from './node/metrics.ts'
 import type { NodeLedger } from './node/node-ledger.ts'

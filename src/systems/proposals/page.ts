@@ -1,6 +1,7 @@
 /** What the dashboard shows of proposals. */
-import type { SystemPage, SystemTableRow } from '../../system/index.ts'
+
 import { encodeJson } from '../../wire/index.ts'
+import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import type { ProposalView } from './ballot.ts'
 
 export const proposalsPage: SystemPage = {

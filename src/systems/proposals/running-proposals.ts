@@ -12,7 +12,6 @@ import {
   incrementClock,
   type LogScope,
 } from '../../base/index.ts'
-import type { FabricHost, FabricPart, System, SystemHost } from '../../system/index.ts'
 import { logOncePer } from '../../telemetry/index.ts'
 import {
   type ConsensusProposal,
@@ -27,6 +26,7 @@ import {
   RawJson,
   readFrame,
 } from '../../wire/index.ts'
+import type { FabricHost, FabricPart, System, SystemHost } from '../contract/index.ts'
 import { AgreedValues } from './agreed-values.ts'
 import {
   type Ballot,

@@ -1,5 +1,5 @@
 /** Proposals and votes, as a system of a node. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { proposalsDoctor } from './doctor.ts'
 import { type ProposalsSnapshot, proposalMetrics } from './metrics.ts'
 import type { NodeProposals } from './node-proposals.ts'

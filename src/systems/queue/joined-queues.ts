@@ -1,6 +1,6 @@
 /** How a node takes part in the queues of the fabric: what it sends, receives and knows of other nodes. It is made when the node joins. */
 import type { NodeStorage } from '../../storage/index.ts'
-import type { FabricHost, FabricPart, SystemHost } from '../../system/index.ts'
+import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import type { Queue } from './core/queue.ts'
 import { ClusterSends } from './cross-cluster/cluster-sends.ts'
 import { explainDispatch } from './cross-cluster/explain-dispatch.ts'

@@ -1,6 +1,7 @@
 /** What a node announces of its queues, so that others send to them and list them. */
-import type { FabricHost, SystemHost, Unfinished } from '../../system/index.ts'
+
 import { normalizeScope, QUEUE_MESSAGE_GUARANTEES, type QueueHealth } from '../../wire/index.ts'
+import type { FabricHost, SystemHost, Unfinished } from '../contract/index.ts'
 import { announcedConfig } from './core/config.ts'
 import type { Queue } from './core/queue.ts'
 import type { NodeQueues } from './local/node-queues.ts'

@@ -10,7 +10,7 @@ import type {
   SystemHost,
   SystemMeter,
   Unfinished,
-} from '../../system/index.ts'
+} from '../contract/index.ts'
 import type { QueueObserver } from './core/queue-state.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import { JoinedQueues } from './joined-queues.ts'

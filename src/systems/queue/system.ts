@@ -1,5 +1,5 @@
 /** Queues as a system of a node: what they declare. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { queueChanges } from './functions/change-records.ts'
 import { QUEUE_FUNCTIONS } from './functions/function-parts.ts'
 import type { NodeQueues } from './local/node-queues.ts'

@@ -1,5 +1,5 @@
 /** What the dashboard shows of other clusters that are in trouble: what failed, what is done about it, and what comes next. */
-import type { SystemPage, SystemTableRow } from '../../system/index.ts'
+import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import { REASONS } from './explain.ts'
 import type { Recovery } from './recovery.ts'
 

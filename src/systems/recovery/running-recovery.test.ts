@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import type { FabricHost, SystemHost } from '../../system/index.ts'
+import type { FabricHost, SystemHost } from '../contract/index.ts'
 import { RunningRecovery } from './running-recovery.ts'
 
 /** Beta can not be dialled. */

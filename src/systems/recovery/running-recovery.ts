@@ -3,8 +3,8 @@
  * dials, probes and reroutes are the parts of the fabric that always do.
  */
 import type { Cancel, Clock, LogScope, Timers } from '../../base/index.ts'
-import type { FabricHost, FabricPart, System, SystemHost } from '../../system/index.ts'
 import { logOncePer } from '../../telemetry/index.ts'
+import type { FabricHost, FabricPart, System, SystemHost } from '../contract/index.ts'
 import { explainRecovery } from './explain.ts'
 import {
   HEALTHY,

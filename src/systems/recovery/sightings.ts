@@ -1,7 +1,7 @@
 /** What this node sees of the nodes of other clusters, read from links, dialling and failure detection. */
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { ConnectionEvent } from '../../fabric/index.ts'
-import type { FabricHost } from '../../system/index.ts'
+import type { FabricHost } from '../contract/index.ts'
 import type { SeenNode } from './judgement.ts'
 
 /** Nodes of which something is remembered, links that ended included. */

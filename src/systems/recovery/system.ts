@@ -1,5 +1,5 @@
 /** Recovery of links to other clusters, as a system of the nodes that have such links. */
-import type { SystemDefinition } from '../../system/index.ts'
+import type { SystemDefinition } from '../contract/index.ts'
 import { recoveryDoctor } from './doctor.ts'
 import { type RecoverySnapshot, recoveryMetrics } from './metrics.ts'
 import { recoveryPage } from './page.ts'

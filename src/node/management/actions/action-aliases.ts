@@ -1,7 +1,7 @@
 /** Further paths of actions on nodes, by what they are about. They concern the node that is asked, unless the body has the `node_id` of another one. */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
-import type { ManagementCommand, ManagementOrder } from '../../../monitor/index.ts'
+import type { ManagementCommand, ManagementOrder } from '../../../http-api/index.ts'
 import type { ActionTable } from './action-table.ts'
 
 export interface ActionAlias {

@@ -9,7 +9,7 @@ import {
   type ManagementCommand,
   type ManagementOrder,
   RequestRefusal,
-} from '../../../monitor/index.ts'
+} from '../../../http-api/index.ts'
 import { managementAnswers } from '../../../wire/index.ts'
 import type { Asking } from '../node-queries.ts'
 import { aliasCommands } from './action-aliases.ts'

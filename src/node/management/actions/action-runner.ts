@@ -2,7 +2,11 @@
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
 import { type KeyValueStore, type Promised, StorageError } from '../../../storage/index.ts'
-import { type ActionDefinition, type ActionOutcome, NeededError } from '../../../system/index.ts'
+import {
+  type ActionDefinition,
+  type ActionOutcome,
+  NeededError,
+} from '../../../systems/contract/index.ts'
 import { FORCE_NEEDED, type Subject } from '../../../wire/index.ts'
 import type { Audit } from '../../audit/audit.ts'
 import { ActionJournal } from './action-journal.ts'

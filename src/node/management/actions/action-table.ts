@@ -1,7 +1,7 @@
 /** All that can be done through a node: what its systems declare, and what every node lets be done to itself. */
 import { type Static, type TObject, type TSchema, Type } from 'typebox'
-import { RequestRefusal } from '../../../monitor/index.ts'
-import type { ActionDefinition, ActionSubject } from '../../../system/index.ts'
+import { RequestRefusal } from '../../../http-api/index.ts'
+import type { ActionDefinition, ActionSubject } from '../../../systems/contract/index.ts'
 import { nearestName, shellCommand } from '../../../telemetry/index.ts'
 import {
   type ActionCall,

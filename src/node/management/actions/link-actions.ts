@@ -1,7 +1,7 @@
 /** What operators do to the part of a node in the fabric: its links, and what it announces. */
 import { Type } from 'typebox'
 import { counted } from '../../../base/index.ts'
-import { type ActionOutcome, actionsOn, NeededError } from '../../../system/index.ts'
+import { type ActionOutcome, actionsOn, NeededError } from '../../../systems/contract/index.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import type { NodeControl } from './node-control.ts'
 

@@ -1,7 +1,7 @@
 /** More log of a node for a time, and its end before that. */
 import { Type } from 'typebox'
 import type { LogLevel } from '../../../base/index.ts'
-import { actionsOn } from '../../../system/index.ts'
+import { actionsOn } from '../../../systems/contract/index.ts'
 import { logLevels } from '../../../telemetry/index.ts'
 import { type LogSetting, type LogSwitches, linesText } from '../../monitoring/log-switches.ts'
 

@@ -1,6 +1,6 @@
 /** Whether others need a node: as the last one of its cluster, for a majority, or as the only way to another cluster. */
 import { isSameNodeUrl } from '../../../base/index.ts'
-import type { Majority } from '../../../system/index.ts'
+import type { Majority } from '../../../systems/contract/index.ts'
 import type { ClusterEdge, NodeDetail, NodeRow } from '../../../wire/index.ts'
 
 export interface NeededNodeFacts {

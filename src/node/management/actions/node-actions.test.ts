@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { SettingsError } from '../../../settings/index.ts'
-import { NeededError } from '../../../system/index.ts'
+import { NeededError } from '../../../systems/contract/index.ts'
 import { nodeActions } from './node-actions.ts'
 
 describe('the restart of a node', () => {

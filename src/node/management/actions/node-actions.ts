@@ -1,6 +1,6 @@
 /** What can be done to a node as a whole. */
 import { Type } from 'typebox'
-import { actionsOn } from '../../../system/index.ts'
+import { actionsOn } from '../../../systems/contract/index.ts'
 import type { DrainState } from '../../../wire/index.ts'
 import { RESTART_EXIT_CODE } from '../../lifecycle/restart.ts'
 import { drainText } from './earlier-drains.ts'

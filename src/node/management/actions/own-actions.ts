@@ -1,6 +1,6 @@
 /** The actions of a running node: the table of all, and what carries them out here or sends them on. */
-import type { ManagementCommand } from '../../../monitor/index.ts'
-import type { ActionSubject } from '../../../system/index.ts'
+import type { ManagementCommand } from '../../../http-api/index.ts'
+import type { ActionSubject } from '../../../systems/contract/index.ts'
 import type { AuditRecord, NodeRow } from '../../../wire/index.ts'
 import type { Audit } from '../../audit/audit.ts'
 import { clientActions, clientSubject } from '../../clients/client-actions.ts'

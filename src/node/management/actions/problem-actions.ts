@@ -1,6 +1,6 @@
 /** What people do about a problem as a whole. It changes no node, and all nodes show it. */
 import { Type } from 'typebox'
-import { actionsOn } from '../../../system/index.ts'
+import { actionsOn } from '../../../systems/contract/index.ts'
 import { type Problem, SILENCE_MINUTES_MAX } from '../../../wire/index.ts'
 import type { NodeProblems } from '../../problems/node-problems.ts'
 import type { SharedAcknowledgements } from '../shared-acknowledgements.ts'

@@ -1,7 +1,7 @@
 /** Reads what somebody asks for by HTTP. */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
-import { type ManagementOrder, RequestRefusal } from '../../../monitor/index.ts'
+import { type ManagementOrder, RequestRefusal } from '../../../http-api/index.ts'
 import { ACTION_PERMISSIONS, frameSchema } from '../../../wire/index.ts'
 import { type ActionTable, checkedBody, type ListedAction, parsedBody } from './action-table.ts'
 import type { Target } from './action-targets.ts'

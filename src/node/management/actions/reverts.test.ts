@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ManagementOrder } from '../../../monitor/index.ts'
+import type { ManagementOrder } from '../../../http-api/index.ts'
 import type { AuditRecord } from '../../../wire/index.ts'
 import { withTakenBack } from '../../audit/taken-back.ts'
 import type { PerformedAction } from './action-orders.ts'

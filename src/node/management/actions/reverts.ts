@@ -5,7 +5,7 @@ import {
   type ManagementCommand,
   type ManagementOrder,
   RequestRefusal,
-} from '../../../monitor/index.ts'
+} from '../../../http-api/index.ts'
 import {
   type ActionCall,
   type AuditRecord,

@@ -1,6 +1,6 @@
 /** Reading the settings file of a node again, while it runs. */
 import { changedSettings, SettingsError, snakeCase } from '../../../settings/index.ts'
-import { actionsOn, NeededError } from '../../../system/index.ts'
+import { actionsOn, NeededError } from '../../../systems/contract/index.ts'
 import { changedByHand } from '../../lifecycle/changed-by-hand.ts'
 import type { SettingsInForce } from '../../lifecycle/settings-in-force.ts'
 import type { LogSwitches } from '../../monitoring/log-switches.ts'

@@ -1,6 +1,6 @@
 /** Planned work: what operators say beforehand, so that its problems notify nobody. It changes no node, and all nodes know it. */
 import { Type } from 'typebox'
-import { type ActionOrder, actionsOn } from '../../../system/index.ts'
+import { type ActionOrder, actionsOn } from '../../../systems/contract/index.ts'
 import { FINDING_CODES, nearestName } from '../../../telemetry/index.ts'
 import { type NodeRow, SILENCE_MINUTES_MAX, type Silence } from '../../../wire/index.ts'
 import { systemDoctors } from '../../definitions.ts'

@@ -1,5 +1,5 @@
 /** One call from its arrival to its answer, as the node knows it that it came to. */
-import type { CallStory } from '../../../monitor/index.ts'
+import type { CallStory } from '../../../http-api/index.ts'
 import type { CallRow, CallSpan, MonitoringEvent } from '../../../wire/index.ts'
 
 export interface StorySources {

@@ -1,5 +1,9 @@
 /** Clients of all nodes of this cluster that can be asked. Other clusters learn neither their addresses nor the names of their tokens. */
-import { type ClientsFilter, type ManagementViews, RequestRefusal } from '../../../monitor/index.ts'
+import {
+  type ClientsFilter,
+  type ManagementViews,
+  RequestRefusal,
+} from '../../../http-api/index.ts'
 import { type HeldMessage, queueSystem } from '../../../systems/queue/index.ts'
 import type { ClientRow, NodeRow } from '../../../wire/index.ts'
 import { ClientControl, type HeldQuestion } from '../../clients/client-control.ts'

@@ -1,6 +1,6 @@
 /** What systems declare for the charts of their node: each metric with the sum of its series. */
 import type { Clock } from '../../../base/index.ts'
-import type { SystemView } from '../../../monitor/index.ts'
+import type { SystemView } from '../../../http-api/index.ts'
 import { createCountRates, type MetricReading } from '../../../telemetry/index.ts'
 import type { Numbers } from './minute-history.ts'
 

@@ -1,6 +1,6 @@
 /** Finds the node that somebody names: people know it by its name, programs by its URL. */
 import { isSameNodeUrl } from '../../../base/index.ts'
-import { RequestRefusal } from '../../../monitor/index.ts'
+import { RequestRefusal } from '../../../http-api/index.ts'
 import type { NodeTable } from './node-table.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
-import type { LogAsker } from '../../../monitor/index.ts'
+import type { LogAsker } from '../../../http-api/index.ts'
 import { createLog } from '../../../telemetry/index.ts'
 import type { NodeRow } from '../../../wire/index.ts'
 import { LogSwitches } from '../../monitoring/log-switches.ts'

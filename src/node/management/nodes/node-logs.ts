@@ -10,7 +10,7 @@ import {
   type ManagementViews,
   type NodeLogQuestion,
   RequestRefusal,
-} from '../../../monitor/index.ts'
+} from '../../../http-api/index.ts'
 import type { Settings } from '../../../settings/index.ts'
 import type { NodeLog } from '../../../wire/index.ts'
 import type { LogSwitches } from '../../monitoring/log-switches.ts'

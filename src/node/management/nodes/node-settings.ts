@@ -1,5 +1,5 @@
 /** The settings of the nodes of this cluster, whichever of them is asked, and what differs between them. */
-import { RequestRefusal, type SettingsViews } from '../../../monitor/index.ts'
+import { RequestRefusal, type SettingsViews } from '../../../http-api/index.ts'
 import { differsByNature } from '../../../settings/index.ts'
 import type { NodeRow, NodeSettings, SettingDifference } from '../../../wire/index.ts'
 import { changedByHand, changedUntilRestart } from '../../lifecycle/changed-by-hand.ts'

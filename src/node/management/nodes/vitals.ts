@@ -1,7 +1,7 @@
 /** The numbers by which a node is judged at a glance. */
 
 import { threeDigits } from '../../../base/index.ts'
-import type { SystemMeter } from '../../../system/index.ts'
+import type { SystemMeter } from '../../../systems/contract/index.ts'
 import type { Vitals } from '../../../wire/index.ts'
 import { vitals } from '../../../wire/index.ts'
 import type { NodeTelemetry } from '../../monitoring/telemetry.ts'

@@ -1,5 +1,5 @@
 /** Queues of all nodes: each is asked for its own, and what does not come in time is as this node saw it last. */
-import type { ManagementViews } from '../../../monitor/index.ts'
+import type { ManagementViews } from '../../../http-api/index.ts'
 import type { Problem, QueueRow } from '../../../wire/index.ts'
 import { type FabricSources, idsOf } from '../fabric-sources.ts'
 import { ASKED_AT_ONCE_MAX } from '../node-queries.ts'

@@ -1,5 +1,5 @@
 /** Messages of a queue of this node, one by one, for operators. */
-import type { DeadLetterPage } from '../../../monitor/index.ts'
+import type { DeadLetterPage } from '../../../http-api/index.ts'
 import { errorKind, errorOf, type Queue, queueSystem } from '../../../systems/queue/index.ts'
 import {
   type DeadLetterGroup,

@@ -1,5 +1,5 @@
 /** What a node keeps, by its settings: in memory alone, or in its storage too. */
-import type { SystemHost } from '../../../system/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
 import type { Notifications } from '../events/notifications.ts'
 import { HELD_SECONDS } from '../fabric/changes.ts'
 import type { Copies } from './copies.ts'

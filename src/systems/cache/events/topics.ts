@@ -4,9 +4,9 @@
  * themselves.
  */
 import { type Env, type LogScope, printable } from '../../../base/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import { logOncePer, type OncePer } from '../../../telemetry/index.ts'
 import { FrameError, type Message, parseJson, sliceAt } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { CacheInputError } from '../errors.ts'
 import type { Replication } from '../fabric/replication.ts'

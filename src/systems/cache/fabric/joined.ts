@@ -1,8 +1,8 @@
 /** The cache's part in the fabric: who else has one, how messages get there, and what they say. */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
-import type { FabricHost, FabricPart, SystemOffers } from '../../../system/index.ts'
 import { cachePayloads, normalizeScope } from '../../../wire/index.ts'
+import type { FabricHost, FabricPart, SystemOffers } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { cacheRoleOffer, createCachePeers } from './peers.ts'
 import { type CachePayload, Replication } from './replication.ts'

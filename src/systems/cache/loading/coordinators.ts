@@ -1,8 +1,8 @@
 /** The nodes that coordinate loads: which one a key has, and how it is asked from another node. */
 import type { Env } from '../../../base/index.ts'
 import { type Call, forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
-import type { FabricHost, SystemFunction } from '../../../system/index.ts'
 import { CACHE_KEY_VERSION_DEFAULT, type CacheKey, RawJson } from '../../../wire/index.ts'
+import type { FabricHost, SystemFunction } from '../../contract/index.ts'
 import { keyText } from '../keys.ts'
 import { nodesWith, rendezvous } from '../strong/rendezvous.ts'
 import { ANSWER_MS, type LeaseQuestion, type Leases } from './leases.ts'

@@ -13,7 +13,6 @@ import {
   optionProblem,
   optionRules,
 } from '../../../base/index.ts'
-import type { FabricHost, SystemFunction } from '../../../system/index.ts'
 import { logOncePer, type OncePer } from '../../../telemetry/index.ts'
 import {
   type CacheKey,
@@ -22,6 +21,7 @@ import {
   errorLine,
   RawJson,
 } from '../../../wire/index.ts'
+import type { FabricHost, SystemFunction } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { type Copy, isNewer, timeAfter } from '../copies/copy.ts'
 import { CacheBusyError, CacheInputError, CacheTimeoutError } from '../errors.ts'

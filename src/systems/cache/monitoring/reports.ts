@@ -1,5 +1,5 @@
 /** What a node shows of its cache: numbers, facts for the doctor, its part of STATUS, and explanations. */
-import type { FabricHost, SystemHost } from '../../../system/index.ts'
+import type { FabricHost, SystemHost } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import type { Notifications } from '../events/notifications.ts'
 import type { CacheTopics } from '../events/topics.ts'

@@ -3,7 +3,6 @@
  * answered together: without a promise, and with little more than the values.
  */
 import { describeThrown, type Env, isThenable } from '../../../base/index.ts'
-import type { ClientFrame, System } from '../../../system/index.ts'
 import {
   type CacheResponse,
   cacheAnalytics,
@@ -20,6 +19,7 @@ import {
   sliceAt,
   wholeCacheKey,
 } from '../../../wire/index.ts'
+import type { ClientFrame, System } from '../../contract/index.ts'
 import { elementsOf } from '../advanced/json-parts.ts'
 import type { Copies } from '../copies/copies.ts'
 import { JoinedText } from '../copies/joined-text.ts'

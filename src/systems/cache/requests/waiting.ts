@@ -6,8 +6,8 @@
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import { type CacheKey, float } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { cacheKeyOf, keyText } from '../keys.ts'
 import { type Levels, ORDINARY } from '../levels.ts'

@@ -7,7 +7,6 @@
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
-import type { FabricHost, SystemFunction } from '../../../system/index.ts'
 import {
   type CacheRequest,
   type CacheResponse,
@@ -18,6 +17,7 @@ import {
   RawJson,
   readFrame,
 } from '../../../wire/index.ts'
+import type { FabricHost, SystemFunction } from '../../contract/index.ts'
 import { CacheHomeError } from '../errors.ts'
 import { cacheKeyOf, keyText } from '../keys.ts'
 import { rendezvous } from './rendezvous.ts'

@@ -3,7 +3,7 @@
  * one, and when a node comes or goes only its own keys move.
  */
 import { hash64, mixed32 } from '../../../base/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 
 export function rendezvous(key: string, nodes: Iterable<string>): string | undefined {
   const [own] = hash64(key)

@@ -7,7 +7,6 @@
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { type Caller, forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
-import type { FabricHost, SystemFunction } from '../../../system/index.ts'
 import {
   type CacheChange,
   type CacheRequest,
@@ -21,6 +20,7 @@ import {
   RawJson,
   readFrame,
 } from '../../../wire/index.ts'
+import type { FabricHost, SystemFunction } from '../../contract/index.ts'
 import { CacheHomeError } from '../errors.ts'
 import type { Replication } from '../fabric/replication.ts'
 import { cacheKeyOf, keyText } from '../keys.ts'

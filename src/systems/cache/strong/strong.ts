@@ -1,8 +1,8 @@
 /** Strong operations of a node: where they run, how others reach them, and how programs of this node do. */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
-import type { FabricHost, SystemFunction, SystemHost } from '../../../system/index.ts'
 import type { CacheRequest, CacheResponse } from '../../../wire/index.ts'
+import type { FabricHost, SystemFunction, SystemHost } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { MemoryCopies } from '../copies/memory-copies.ts'
 import { createNodeCopies } from '../copies/node-copies.ts'

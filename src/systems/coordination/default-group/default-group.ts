@@ -1,6 +1,7 @@
 /** The default group as a system of a node that `raft_members` lists. */
-import type { System, SystemHost } from '../../../system/index.ts'
+
 import { InvalidOptionError, RAFT_TOPICS } from '../../../wire/index.ts'
+import type { System, SystemHost } from '../../contract/index.ts'
 import type { DefaultGroupFacts } from './doctor.ts'
 import type {
   NodeRaft,

@@ -1,7 +1,7 @@
 /** The member of the default group that a node has. */
 import { comparableNodeUrl, type LogScope } from '../../../base/index.ts'
-import type { FabricHost, SystemHost } from '../../../system/index.ts'
 import type { FabricMessage, PayloadScan } from '../../../wire/index.ts'
+import type { FabricHost, SystemHost } from '../../contract/index.ts'
 import { CoordinationSetupError, DamagedMemberError } from '../errors.ts'
 import { ElectionLines } from '../raft/election-lines.ts'
 import { Group } from '../raft/group.ts'

@@ -1,5 +1,5 @@
 /** The default group: state machines of programs, on nodes of this and of the Python implementation. */
-import type { SystemDefinition } from '../../../system/index.ts'
+import type { SystemDefinition } from '../../contract/index.ts'
 import { defaultGroupDoctor } from './doctor.ts'
 import { defaultGroupMetrics } from './metrics.ts'
 import type { NodeRaft, RaftStatus } from './node-raft.ts'

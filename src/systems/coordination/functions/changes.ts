@@ -1,5 +1,5 @@
 /** What people change of the group and of what it keeps, for the record of who changed what. The changes of programs are not recorded. */
-import type { ChangesOf } from '../../../system/index.ts'
+import type { ChangesOf } from '../../contract/index.ts'
 import type { COORDINATION_FUNCTIONS } from './function-names.ts'
 
 const value =

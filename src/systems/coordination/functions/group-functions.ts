@@ -1,7 +1,7 @@
 /** Functions by which operators see, back up and repair the coordination group. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import { CoordinationInputError } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { CoordinationMember } from '../coordination-member.ts'
 import type { MemberReport } from '../member-report.ts'
 import { declare, type FunctionContext, optional, text, timeoutOf } from './function-context.ts'

@@ -1,7 +1,7 @@
 /** Shared settings as functions, so that clients in any language can use them. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import { encodeJson, RawJson } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { KeyCondition, KeyValue, KeyWrite } from '../key-values/key-value-table.ts'
 import {
   declare,

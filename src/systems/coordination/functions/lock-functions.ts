@@ -1,6 +1,6 @@
 /** Locks as functions, so that clients in any language can use them. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import {
   declare,
   type FunctionContext,

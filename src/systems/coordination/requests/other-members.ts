@@ -1,7 +1,6 @@
 /** The other members of the coordination group, as this node reaches them: links to their nodes, and calls of functions there. */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { type Caller, ownCall, ownCaller } from '../../../rpc/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import {
   answeredError,
   CoordinationInputError,
@@ -11,6 +10,7 @@ import {
   RawJson,
   remoteFailure,
 } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import { NotLeaderError } from '../errors.ts'
 import type { COORDINATION_FUNCTIONS } from '../functions/function-names.ts'
 import type { CoordinationRequest } from './requests.ts'

@@ -1,4 +1,11 @@
 /** `catalog_query`: entries of one kind, filtered, in order, page by page, without what the viewer may not see. */
+
+import {
+  governedNames,
+  summaryOfEntry,
+  type Viewer,
+  viewerDenial,
+} from '../../../authorization/index.ts'
 import { compareVersions, matchesTopicGlob, parseVersion, satisfies } from '../../../base/index.ts'
 import {
   CATALOG_KINDS,
@@ -6,12 +13,6 @@ import {
   type CatalogKind,
   type EntryOfKind,
 } from '../../../fabric/index.ts'
-import {
-  governedNames,
-  summaryOfEntry,
-  type Viewer,
-  viewerDenial,
-} from '../../../visibility/index.ts'
 import {
   byClusterAndNode,
   catalogRecords,

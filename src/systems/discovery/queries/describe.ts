@@ -2,9 +2,10 @@
  * `rpc_describe`: functions with their whole specifications. Most nodes announce a summary only; the rest is asked of them when
  * somebody wants it.
  */
+
+import type { Viewer } from '../../../authorization/index.ts'
 import { mapConcurrently } from '../../../base/index.ts'
 import type { Call, Caller, CallNode } from '../../../rpc/index.ts'
-import type { Viewer } from '../../../visibility/index.ts'
 import {
   byClusterAndNode,
   describedFunctions,

@@ -4,6 +4,13 @@
  *
  * Empty fields (null, `''`) are left out unless a field is always written; readers default what is missing.
  */
+
+import {
+  namesOfFunction,
+  summaryOfEntry,
+  type Viewer,
+  viewerDenial,
+} from '../../../authorization/index.ts'
 import { compareVersions, parseVersion, satisfies, type Version } from '../../../base/index.ts'
 import {
   type RegisteredFunction,
@@ -11,12 +18,6 @@ import {
   type RpcSpec,
   summaryOf,
 } from '../../../rpc/index.ts'
-import {
-  namesOfFunction,
-  summaryOfEntry,
-  type Viewer,
-  viewerDenial,
-} from '../../../visibility/index.ts'
 import {
   byClusterAndNode,
   compareCodePoints,

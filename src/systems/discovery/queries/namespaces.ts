@@ -2,9 +2,10 @@
  * What is answered about namespaces and their rules: `namespace_status`, `namespace_policy_validate`, `_apply`, `_export`, `_audit`, and
  * `discovery_access_audit`.
  */
+
+import { createAuditTrail, readRules, type Visibility } from '../../../authorization/index.ts'
 import type { Clock } from '../../../base/index.ts'
 import { type Caller, knownIdentity } from '../../../rpc/index.ts'
-import { createAuditTrail, readRules, type Visibility } from '../../../visibility/index.ts'
 import {
   accessAuditEntry,
   float,

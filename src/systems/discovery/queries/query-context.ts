@@ -1,7 +1,8 @@
 /** What all queries have in common: where they read, who asks, how far to look, and whether the namespace asked for is open to them. */
+
+import type { Viewer, Visibility } from '../../../authorization/index.ts'
 import { type Clock, parseConstraint, type VersionConstraint } from '../../../base/index.ts'
 import type { Call, Caller } from '../../../rpc/index.ts'
-import type { Viewer, Visibility } from '../../../visibility/index.ts'
 import {
   type NodeEntry,
   type QueryFields,

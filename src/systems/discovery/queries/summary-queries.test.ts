@@ -6,10 +6,10 @@ import {
   nodeSample,
   summarySample,
 } from '../../../../test/support/summary-samples.ts'
+import { Access, NamespacePolicy, Viewers } from '../../../authorization/index.ts'
 import { createVirtualEnv } from '../../../base/index.ts'
 import type { Caller } from '../../../rpc/index.ts'
 import type { Diagnostics } from '../../../telemetry/index.ts'
-import { Access, NamespacePolicy, Viewers } from '../../../visibility/index.ts'
 import {
   encodeJson,
   type NamespaceRule,

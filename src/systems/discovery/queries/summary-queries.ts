@@ -1,7 +1,7 @@
 /** The commands about summaries and streams: `summary_query`, `summary_watch`, `catalog_watch`. */
+
+import { governedNames, namesOfFunction, viewerDenial } from '../../../authorization/index.ts'
 import type { Caller } from '../../../rpc/index.ts'
-import type { SystemHost } from '../../../system/index.ts'
-import { governedNames, namesOfFunction, viewerDenial } from '../../../visibility/index.ts'
 import {
   compareCodePoints,
   deltaTopic,
@@ -19,6 +19,7 @@ import {
   serviceSummary,
   summaryTopic,
 } from '../../../wire/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
 import { explain } from '../summaries/diagnostics.ts'
 import { type SummariesOf, summaryNamespace } from '../summaries/service-summaries.ts'
 import type { SummaryStore } from '../summaries/summary-store.ts'

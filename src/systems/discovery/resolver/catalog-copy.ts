@@ -4,6 +4,8 @@
  * Entries live as long as they do in the fabric: those of a node known by its beats while it beats, the others by their own time stamps.
  * What has no namespace (nodes, caches) is always followed. The copy holds at most what the fabric's catalog holds, which has a bound.
  */
+
+import { literalPrefix, summaryOfEntry } from '../../../authorization/index.ts'
 import type { Clock } from '../../../base/index.ts'
 import {
   type AnyEntry,
@@ -18,7 +20,6 @@ import {
   keyText,
   REMOVALS_OF,
 } from '../../../fabric/index.ts'
-import { literalPrefix, summaryOfEntry } from '../../../visibility/index.ts'
 import {
   type CatalogDelta,
   type EntryCounts,

@@ -8,6 +8,8 @@
  * Subscriptions to discovery's own topics are left out: following the stream would be a change, and every stream would show
  * everybody else's following it.
  */
+
+import { literalPrefix } from '../../../authorization/index.ts'
 import type { Cancel, Env } from '../../../base/index.ts'
 import {
   CATALOG_KINDS,
@@ -20,7 +22,6 @@ import {
 } from '../../../fabric/index.ts'
 import type { Exchange } from '../../../pubsub/index.ts'
 import type { Settings } from '../../../settings/index.ts'
-import { literalPrefix } from '../../../visibility/index.ts'
 import {
   type CatalogDelta,
   catalogDeltaMessage,

@@ -6,9 +6,9 @@ import {
   payloadOf,
   summarySample,
 } from '../../../../test/support/summary-samples.ts'
+import { NamespacePolicy } from '../../../authorization/index.ts'
 import { createVirtualEnv } from '../../../base/index.ts'
 import { type AnyEntry, createCatalog, draftDelta } from '../../../fabric/index.ts'
-import { NamespacePolicy } from '../../../visibility/index.ts'
 import {
   encodeMessage,
   type Message,

@@ -2,10 +2,11 @@
  * The namespace policy on discovery's own topics: each subscriber is shown of a message what it may see, whoever published it. Without this
  * a subscription to `mpreg.discovery.#` would show every namespace the queries hide.
  */
+
+import type { NamespacePolicy, Viewer } from '../../../authorization/index.ts'
+import { governedNames } from '../../../authorization/index.ts'
 import type { Clock } from '../../../base/index.ts'
 import type { CatalogEntry, CatalogKind } from '../../../fabric/index.ts'
-import type { NamespacePolicy, Viewer } from '../../../visibility/index.ts'
-import { governedNames } from '../../../visibility/index.ts'
 import {
   type CatalogDelta,
   type CatalogDeltaMessage,

@@ -2,10 +2,10 @@
  * What a node publishes of discovery and follows of others: the stream of its catalog's changes, summaries of services, those of other
  * clusters, and a resolver where the settings ask for one.
  */
+
+import { exportDenial } from '../../../authorization/index.ts'
 import type { Cancel } from '../../../base/index.ts'
 import type { RuledTopics } from '../../../pubsub/index.ts'
-import type { FabricHost, SystemHost } from '../../../system/index.ts'
-import { exportDenial } from '../../../visibility/index.ts'
 import {
   DISCOVERY_PREFIX,
   encodeJson,
@@ -15,6 +15,7 @@ import {
   type SummaryMessage,
   summaryTopic,
 } from '../../../wire/index.ts'
+import type { FabricHost, SystemHost } from '../../contract/index.ts'
 import { Resolver } from '../resolver/resolver.ts'
 import { explain } from '../summaries/diagnostics.ts'
 import {

@@ -1,6 +1,7 @@
 /** The ledger of a node for programs elsewhere: they read its blocks and check them by themselves, and send what they have signed. */
-import type { SystemFunction } from '../../../system/index.ts'
+
 import { RawJson } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { type Block, blockJson } from '../chain/block.ts'
 import type { Chain } from '../chain/chain.ts'
 import { chainRow } from '../chain/chain-store.ts'

@@ -1,5 +1,5 @@
 /** What the dashboard shows of ledgers. Of records it shows how many there are, and never what they say. */
-import type { SystemPage } from '../../../system/index.ts'
+import type { SystemPage } from '../../contract/index.ts'
 
 export const ledgerPage: SystemPage = {
   path: 'ledger',

@@ -1,5 +1,5 @@
 /** The rows of the ledger's page. */
-import type { SystemTableRow } from '../../../system/index.ts'
+import type { SystemTableRow } from '../../contract/index.ts'
 import type { Chain } from '../chain/chain.ts'
 import type { Dao } from '../dao/dao.ts'
 import type { Proposal } from '../dao/organisation.ts'

@@ -1,11 +1,11 @@
 /** What this cluster answers when another one asks whether a message may come to a queue here. */
 import { copiedText } from '../../../base/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import {
   errorLine,
   type QueueConsensusRequest,
   type QueueMessageGuarantee,
 } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { Queues } from '../local/queues.ts'
 import type { VoteHistory } from './vote-history.ts'

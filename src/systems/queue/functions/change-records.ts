@@ -1,8 +1,8 @@
 /** What people change of queues, for the record of who changed what. Creating and sending is the work of programs. */
 import { memberAt } from '../../../base/index.ts'
-import type { ChangesOf, PeoplesChange } from '../../../system/index.ts'
 import { shellCommand, subjects } from '../../../telemetry/index.ts'
 import { RawJson } from '../../../wire/index.ts'
+import type { ChangesOf, PeoplesChange } from '../../contract/index.ts'
 import type { QUEUE_FUNCTIONS } from './function-parts.ts'
 
 /** @param undo a command that takes the name of the queue. @param action the equal one for operators */

@@ -1,7 +1,7 @@
 /** Functions for messages that go to several clusters. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import type { QueueMessageGuarantee, QueueSendOptions } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { ClusterSendInit } from '../cross-cluster/cluster-send-options.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import {

@@ -1,6 +1,6 @@
 /** Functions for consumers: receive messages, then acknowledge or reject each. Those whose work takes long ask for more time, and report progress. */
 import { type Call, RunningCall } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { MessageAttempt } from '../core/acknowledgements.ts'
 import { andThen } from '../core/and-then.ts'
 import { checkCount, checkSeconds } from '../core/request-checks.ts'

@@ -1,5 +1,5 @@
 /** Functions that change a queue as a whole: pause, resume and purge it, or redrive its dead letters. */
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { Queue } from '../core/queue.ts'
 import { optional, ownCluster } from './function-parts.ts'

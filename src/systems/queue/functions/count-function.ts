@@ -1,8 +1,8 @@
 /** How full queues are. The catalog does not carry that, for it changes with each message: the nodes that have the queues are asked. */
 import { matchesTopicGlob, withTimeLimit } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import type { QueueCounts } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { Queue } from '../core/queue.ts'
 import { declare, type Given, localOnly, optional, parsed } from './function-parts.ts'
 import type { QueueAccess, QueueFunctionsDeps } from './queue-access.ts'

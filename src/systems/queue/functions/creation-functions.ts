@@ -1,7 +1,7 @@
 /** Functions that decide which node has a queue: one name is one queue of a cluster, unless `local_only` asks for a separate one. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import { errorLine, MpregError, type QueueConfig, type QueueEntry } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import { ownerAmong, targetOf } from '../merging/ownership.ts'
 import { declare, localOnly, name, optional, ownCluster } from './function-parts.ts'

@@ -2,7 +2,7 @@
 
 import { matchesTopicGlob } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { Queue } from '../core/queue.ts'
 import { listedQueues, queueOf } from '../remote/listing.ts'

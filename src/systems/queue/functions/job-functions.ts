@@ -1,6 +1,5 @@
 /** Functions for jobs: submit one, ask or wait for its outcome, cancel it, and complete it with a result. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import {
   encodeJson,
   JOB_RESULT_CHARACTERS_MAX,
@@ -8,6 +7,7 @@ import {
   type QueueSendOptions,
   RawJson,
 } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId, isMessageId } from '../core/config.ts'
 import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { JobArgumentError } from '../jobs/job-errors.ts'

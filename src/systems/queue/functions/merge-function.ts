@@ -1,6 +1,6 @@
 /** The function by which nodes move the messages of a queue, and tell each other which queues are away. */
 import { forNodes } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { EXCHANGE_FUNCTION } from '../merging/node-questions.ts'
 import type { MoveRequest } from '../merging/queue-transfer.ts'
 import { declare } from './function-parts.ts'

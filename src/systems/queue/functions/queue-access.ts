@@ -2,9 +2,9 @@
  * Finds the queue that a function is called for. If this node has it, the function runs here; otherwise the call goes to the node that has it.
  */
 import type { Call, Caller } from '../../../rpc/index.ts'
-import type { SystemHost } from '../../../system/index.ts'
 import { nearestName } from '../../../telemetry/index.ts'
 import { MpregError, type QueueEntry, RawJson } from '../../../wire/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
 import { QueueSenderError } from '../core/errors.ts'
 import type { Queue } from '../core/queue.ts'
 import type { JoinedQueues } from '../joined-queues.ts'

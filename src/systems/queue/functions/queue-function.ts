@@ -1,6 +1,6 @@
 /** Declares functions about one queue, wherever it is. */
 import type { Call, FunctionOptions, ParameterInit } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import type { Queue } from '../core/queue.ts'
 import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { declare, localOnly, name, type QUEUE_FUNCTIONS } from './function-parts.ts'

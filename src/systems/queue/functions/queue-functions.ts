@@ -3,7 +3,7 @@
  * them; a call about a queue of another node is passed on to it ({@link QueueAccess.at}).
  */
 
-import type { SystemFunction } from '../../../system/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { NodeJobs } from '../jobs/node-jobs.ts'
 import { clusterFunctions } from './cluster-functions.ts'
 import { consumerFunctions } from './consumer-functions.ts'

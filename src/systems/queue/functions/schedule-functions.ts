@@ -1,10 +1,11 @@
 /** Functions for recurring messages. */
-import type { SystemFunction } from '../../../system/index.ts'
+
 import {
   encodeJson,
   type QueueMessageGuarantee,
   type QueueSendOptions,
 } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { Queues } from '../local/queues.ts'
 import { type Given, messageTopic, optional, ownCluster, parsed } from './function-parts.ts'

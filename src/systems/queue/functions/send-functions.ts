@@ -1,6 +1,5 @@
 /** Functions that send messages to a queue, wherever it is. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction, SystemHost } from '../../../system/index.ts'
 import {
   encodeJson,
   type QueueMessageGuarantee,
@@ -9,6 +8,7 @@ import {
   quoted,
   RawJson,
 } from '../../../wire/index.ts'
+import type { SystemFunction, SystemHost } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import type { RemoteSendInit } from '../remote/federation.ts'

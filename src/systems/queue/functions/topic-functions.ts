@@ -1,7 +1,7 @@
 /** Functions that route topics to queues: publications on them are enqueued. */
 import type { Call } from '../../../rpc/index.ts'
-import type { SystemFunction } from '../../../system/index.ts'
 import type { QueueMessageGuarantee, RouteStrategy } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import { ROUTE_STRATEGIES } from '../local/route-sharing.ts'
 import { declare, localOnly, name, optional } from './function-parts.ts'

@@ -1,7 +1,7 @@
 /** The queues API of a node in this process: its own queues, and those of other nodes. */
 import type { SharedStorage, Storage } from '../../../storage/index.ts'
-import type { SystemHost } from '../../../system/index.ts'
 import type { ClusterSendResult, QueueEntry, QueueSendResult } from '../../../wire/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
 import { createSharedQueues } from '../clustered/shared-queues.ts'
 import { QUEUES_PRESETS } from '../core/config.ts'
 import type { Queue } from '../core/queue.ts'

@@ -6,7 +6,6 @@
 import { type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
 import type { Exchange } from '../../../pubsub/index.ts'
 import type { Storage, StoredQueue } from '../../../storage/index.ts'
-import type { SystemHost } from '../../../system/index.ts'
 import {
   encodeJson,
   MpregError,
@@ -21,6 +20,7 @@ import {
   RawJson,
   type RouteShare,
 } from '../../../wire/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
 import {
   checkGuarantee,
   defaultOptions,

@@ -7,8 +7,8 @@
  */
 import type { Cancel, LogScope } from '../../../base/index.ts'
 import type { CatalogChange } from '../../../fabric/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import { encodeJson, type QueueEntry, RawJson } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import type { MessageTransfer } from '../core/message-transfer.ts'
 import type { Queue } from '../core/queue.ts'
 import type { DividedQueue, HeldQueue } from '../observability/division-doctor.ts'

@@ -1,8 +1,8 @@
 /** How nodes of a cluster ask each other about their queues: by calling a function that clients can not call. */
 import type { Env } from '../../../base/index.ts'
 import { ownCall, ownCaller } from '../../../rpc/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import { encodeJson, errorLine, RawJson } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 
 export const EXCHANGE_FUNCTION = 'queue_between_nodes'
 

@@ -5,8 +5,8 @@
  * what they have, the queue stays: for their acknowledgements, and for what they give back.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import type { RawJson } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import type { LeavingMessage, MessageTransfer } from '../core/message-transfer.ts'
 import type { Queue } from '../core/queue.ts'
 import type { FollowQueue } from '../core/subscriptions.ts'

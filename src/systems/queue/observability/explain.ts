@@ -1,5 +1,5 @@
 /** Where a queue is, which one a message sent here goes to, and why messages of it were given up. */
-import type { ForeignOffers } from '../../../system/index.ts'
+
 import {
   commands,
   type ExplainedReason,
@@ -8,6 +8,7 @@ import {
   nearestName,
 } from '../../../telemetry/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
+import type { ForeignOffers } from '../../contract/index.ts'
 import type { Queue, QueueService } from '../core/queue.ts'
 import type { ClusterSends } from '../cross-cluster/cluster-sends.ts'
 import type { NodeQueues } from '../local/node-queues.ts'

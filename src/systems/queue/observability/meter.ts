@@ -4,8 +4,8 @@
  * neither succeeded nor failed.
  */
 import type { Clock } from '../../../base/index.ts'
-import type { SystemMeter } from '../../../system/index.ts'
 import { createSystemMeter, type EventLog } from '../../../telemetry/index.ts'
+import type { SystemMeter } from '../../contract/index.ts'
 import type { QueueObserver } from '../core/queue-state.ts'
 
 export interface QueueMeterDeps {

@@ -1,8 +1,8 @@
 /** What operators do to queues, as the table of actions has it. */
 import { Type } from 'typebox'
 import { counted, KeyedMutex } from '../../../base/index.ts'
-import { type ActionSubject, actionsOn } from '../../../system/index.ts'
 import { MpregError } from '../../../wire/index.ts'
+import { type ActionSubject, actionsOn } from '../../contract/index.ts'
 import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
 import type { Queue } from '../core/queue.ts'
 import type { NodeQueues } from '../local/node-queues.ts'

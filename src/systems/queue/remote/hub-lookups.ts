@@ -3,8 +3,8 @@
  * its answer holds for a while.
  */
 import type { Clock } from '../../../base/index.ts'
-import type { FabricHubs } from '../../../system/index.ts'
 import { type QueueEntry, RawJson } from '../../../wire/index.ts'
+import type { FabricHubs } from '../../contract/index.ts'
 
 /** Messages to a queue that has moved fail for this long at most, ms. */
 const STANDS_MS = 10_000

@@ -1,9 +1,9 @@
 /** Which nodes have a queue, as they announce it, and which of them a message for it goes to. */
 import { type Cancel, type Env, matchesTopicGlob } from '../../../base/index.ts'
 import type { CatalogChange, Destination, PeerSender } from '../../../fabric/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import type { ExplainedReason } from '../../../telemetry/index.ts'
 import { byClusterAndNode, compareCodePoints, type QueueEntry } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import type { Queues } from '../local/queues.ts'
 import { claimOf, compareOwners, isStored, targetOf } from '../merging/ownership.ts'
 import type { Pin } from './send-pins.ts'

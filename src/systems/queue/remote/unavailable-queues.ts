@@ -8,8 +8,8 @@
 import type { Env } from '../../../base/index.ts'
 import type { Catalog, CatalogChange } from '../../../fabric/index.ts'
 import { intactEntries, type NodeStorage } from '../../../storage/index.ts'
-import type { FabricHost } from '../../../system/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
+import type { FabricHost } from '../../contract/index.ts'
 import { claimOf, isStored, targetOf } from '../merging/ownership.ts'
 
 export interface UnavailableQueuesDeps {

@@ -1,0 +1,223 @@
+/**
+ * The modules of src/, lowest first, by their folders. The import rules, the table in docs/architecture.md and the tests of the linter's rules are derived from this
+ * list; biome.json repeats the marked ones, which test/tooling checks.
+ */
+export interface Layer {
+  /** Modules on one line do not import one another. */
+  readonly modules: readonly string[]
+  /** What is in them, as docs/architecture.md says it. */
+  readonly holds: string
+  /** Modules they import. Default: all open ones on earlier lines. */
+  readonly sees?: readonly string[]
+  /** Reserved modules they import besides those. */
+  readonly alsoSees?: readonly string[]
+  /** Only modules that name a reserved module may import it. */
+  readonly isReserved?: true
+  /** Time, chance, timers, files and sockets reach it through `Env` alone, so that it runs unchanged in the simulator. */
+  readonly isPure?: true
+  /** It handles messages: no function is written in an assignment to a property there. */
+  readonly isHotPath?: true
+}
+
+export const layers: readonly Layer[] = [
+  {
+    modules: ['base'],
+    holds:
+      'Algorithms that know neither MPREG nor the outside world: clocks and timers as interfaces, randomness, ids, vector clocks, tries, version ranges, histograms, rate limiters',
+    isPure: true,
+    isHotPath: true,
+  },
+  {
+    modules: ['files'],
+    holds:
+      'Text files, JSON and paths as people write them: the one reader for settings, tokens, certificates, rules and scenarios',
+    isReserved: true,
+  },
+  {
+    modules: ['wire'],
+    holds:
+      'What crosses a socket: message types, their validation and encoding, topic names, error codes. No behaviour',
+    isHotPath: true,
+  },
+  {
+    modules: ['transport'],
+    holds:
+      'Connections: WebSocket and TCP, with listening, dialling, keep-alive and access control',
+    alsoSees: ['files'],
+  },
+  {
+    modules: ['telemetry'],
+    holds: 'Logs, metrics, traces, events, health and explanations. No sockets',
+    isPure: true,
+  },
+  {
+    modules: ['settings'],
+    holds:
+      'The table of settings, and what follows from it: types, checks, files, command-line options, the guide',
+    alsoSees: ['files'],
+    isReserved: true,
+  },
+  { modules: ['storage'], holds: 'Key-value, queue and log stores with interchangeable back ends' },
+  {
+    modules: ['fabric'],
+    holds: 'The control plane: catalog, gossip, membership, peers, routing, federation',
+    isPure: true,
+    isHotPath: true,
+  },
+  {
+    modules: ['pubsub'],
+    holds: 'Topic exchange, backlog, forwarding',
+    isPure: true,
+    isHotPath: true,
+  },
+  {
+    modules: ['rpc'],
+    holds: 'Function registry, dependency resolution, execution, forwarding',
+    isPure: true,
+    isHotPath: true,
+  },
+  {
+    modules: ['authorization'],
+    holds:
+      'Who may see what: namespace rules, tenants, and the gate that every answer of discovery passes',
+    alsoSees: ['settings'],
+    isPure: true,
+  },
+  {
+    modules: ['systems/contract'],
+    holds:
+      'The contract between a node and its systems, as types: what a system declares, what it gets, what it gives',
+    alsoSees: ['settings'],
+    isPure: true,
+  },
+  {
+    modules: ['systems/coordination'],
+    holds: 'Consensus as a state machine, with its storage and driver apart',
+    alsoSees: ['settings'],
+    isPure: true,
+  },
+  {
+    modules: [
+      'systems/queue',
+      'systems/cache',
+      'systems/ledger',
+      'systems/discovery',
+      'systems/recovery',
+      'systems/proposals',
+      'systems/commands',
+    ],
+    holds: 'Systems on the same level that do not know one another',
+    alsoSees: ['settings'],
+    isPure: true,
+  },
+  {
+    modules: ['systems/dns'],
+    holds:
+      'Services by name, and the DNS gateway. It listens by itself: a client of the DNS is no client of the fabric',
+    sees: [
+      'base',
+      'wire',
+      'telemetry',
+      'settings',
+      'storage',
+      'fabric',
+      'rpc',
+      'authorization',
+      'systems/contract',
+    ],
+    isReserved: true,
+  },
+  {
+    modules: ['systems/autodiscovery'],
+    holds:
+      'Nodes and clusters found in the registries of others: files, HTTP, the DNS, Consul, etcd, Kubernetes',
+    sees: ['base', 'files', 'wire', 'telemetry', 'settings', 'fabric', 'systems/contract'],
+    isReserved: true,
+  },
+  {
+    modules: ['http-api'],
+    holds: 'The HTTP surface. It reads telemetry, and views that the node provides',
+    sees: ['base', 'wire', 'telemetry'],
+    isReserved: true,
+  },
+  {
+    modules: ['client'],
+    holds: 'What applications use. It runs in browsers too',
+    sees: ['base', 'wire'],
+    isReserved: true,
+    isHotPath: true,
+  },
+  {
+    modules: ['platform'],
+    holds:
+      'What the entry points need from Node.js: the version check, the name of the running program, and the link to its OpenTelemetry SDK',
+    sees: ['base', 'telemetry', 'client'],
+    isReserved: true,
+  },
+  {
+    modules: ['node'],
+    holds: 'Turns settings into a running node, and connects all parts',
+    alsoSees: ['files', 'settings', 'systems/dns', 'systems/autodiscovery', 'http-api'],
+    isReserved: true,
+  },
+  { modules: ['sim'], holds: 'The simulator', alsoSees: ['http-api', 'node'], isReserved: true },
+  {
+    modules: ['nestjs'],
+    holds: 'The module and the decorators for NestJS',
+    sees: ['wire', 'rpc', 'node'],
+    isReserved: true,
+  },
+  {
+    modules: ['testing'],
+    holds: 'Fabrics for tests, on real sockets',
+    sees: ['base', 'transport', 'rpc', 'client', 'node', 'sim'],
+    isReserved: true,
+  },
+  {
+    modules: ['debug'],
+    holds:
+      'The tools that prove faults: they read logs, run tests under evidence, and watch fabrics that they start',
+    sees: ['base', 'files', 'telemetry', 'transport', 'client', 'node', 'testing'],
+    isReserved: true,
+  },
+  {
+    modules: ['cli'],
+    holds: 'The `mpreg` command: reads arguments and formats output. No logic',
+    sees: [
+      'base',
+      'files',
+      'telemetry',
+      'storage',
+      'systems/ledger',
+      'systems/dns',
+      'systems/autodiscovery',
+      'client',
+      'node',
+      'sim',
+      'debug',
+    ],
+    isReserved: true,
+  },
+]
+
+/** Module -> the modules it may import. */
+export const sees: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+  layers.flatMap((line, index) => {
+    const open = layers
+      .slice(0, index)
+      .filter(({ isReserved }) => isReserved !== true)
+      .flatMap(({ modules }) => modules)
+    const seen = line.sees ?? [...open, ...(line.alsoSees ?? [])]
+    return line.modules.map((module) => [module, seen] as const)
+  }),
+)
+
+export const pureModules: readonly string[] = layers
+  .filter(({ isPure }) => isPure === true)
+  .flatMap(({ modules }) => modules)
+
+/** Of the systems only queues see every message. */
+export const hotPathModules: readonly string[] = [
+  ...layers.filter(({ isHotPath }) => isHotPath === true).flatMap(({ modules }) => modules),
+  'systems/queue',
+]

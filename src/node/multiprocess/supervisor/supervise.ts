@@ -1,0 +1,118 @@
+/**
+ * Runs a program as the processes of a machine, by `node:cluster`. Every server of the program thereby shares its port, and the program need not
+ * know. The supervisor accepts each connection and passes it to the next process in turn; it never reads from one.
+ *
+ * Left to the kernel, most connections go to a few processes. `SO_REUSEPORT` would spread them, but drops those that wait at a process that stops.
+ */
+import cluster from 'node:cluster'
+import { mkdtempSync, rmSync, utimes } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createRealEnv, realClock } from '../../../base/index.ts'
+import { createLog } from '../../../telemetry/index.ts'
+import { createStreamSink } from '../../runtime/stream-sink.ts'
+import { ProcessesError } from '../errors.ts'
+import { filesOf } from '../machine-files.ts'
+import {
+  PROCESS_VARIABLE,
+  type ProcessAddresses,
+  SUPERVISOR_VARIABLE,
+  type ToSupervisor,
+} from '../messages.ts'
+import type { Spawned } from './child-process.ts'
+import { createPortPlan } from './machine-ports.ts'
+import { type ProcessEvents, Supervisor } from './supervisor.ts'
+
+export interface SuperviseOptions {
+  /** The file that each process runs. */
+  readonly program: string
+  readonly args: readonly string[]
+  readonly count: number
+  /** Gets the addresses of the first process once all are up. */
+  onReady?(addresses: ProcessAddresses): void
+}
+
+/** Cleaners of temporary files remove what has not changed for days. */
+const TOUCH_MS = 3_600_000
+
+/**
+ * Resolves when the processes have ended after SIGTERM or SIGINT. A second signal kills them. SIGHUP replaces them.
+ * @throws ProcessesError when they can not start
+ */
+export async function supervise({
+  args,
+  count,
+  onReady = ignore,
+  program,
+}: SuperviseOptions): Promise<void> {
+  const format = process.env.MPREG_LOG_FORMAT?.toLowerCase() === 'json' ? 'json' : 'text'
+  const sink = createStreamSink(process.stderr)
+  const log = createLog({ clock: realClock, level: 'INFO', debugScopes: [], sink, format }).root
+  const env = createRealEnv({ log })
+  const directory = makeDirectory()
+  cluster.schedulingPolicy = cluster.SCHED_RR
+  cluster.setupPrimary({ exec: program, args: [...args] })
+  const host = {
+    directory,
+    spawn,
+    portsFor: createPortPlan(log, count),
+    removeFiles(id: number) {
+      for (const file of Object.values(filesOf(directory, id))) rmSync(file, { force: true })
+    },
+  }
+  const supervisor = new Supervisor(env, host, count)
+  let signals = 0
+  const stop = (): void => {
+    if (++signals === 1) void supervisor.stop()
+    else supervisor.kill()
+  }
+  process.on('SIGINT', stop).on('SIGTERM', stop)
+  process.on('SIGHUP', () => supervisor.reload())
+  const stopTouching = env.timers.every(TOUCH_MS, () =>
+    utimes(directory, new Date(), new Date(), ignore),
+  )
+  try {
+    await supervisor.run(onReady)
+    if (signals > 1) throw new ProcessesError('the processes were killed by a second signal')
+  } finally {
+    stopTouching()
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+function makeDirectory(): string {
+  try {
+    return mkdtempSync(join(tmpdir(), 'mpreg-'))
+  } catch (cause) {
+    throw new ProcessesError(
+      `the processes need a temporary directory, and none can be made in ${tmpdir()}. Set TMPDIR to a place that can be written`,
+      { cause },
+    )
+  }
+}
+
+function spawn(number: number, events: ProcessEvents): Spawned {
+  const worker = cluster.fork({ [PROCESS_VARIABLE]: number, [SUPERVISOR_VARIABLE]: process.pid })
+  const { pid } = worker.process
+  worker.on('message', (message: Partial<ToSupervisor> | null) => {
+    if (typeof message?.mpreg === 'string') events.message(message as ToSupervisor)
+  })
+  worker.on('listening', events.listening)
+  // Left alone, the module passes connections to a dead process until both of these events have come.
+  for (const event of ['disconnect', 'exit']) worker.once(event, () => worker.disconnect())
+  // After `exit`, so that its last messages have been read.
+  worker.process.once('close', events.ended)
+  worker.on('error', ({ message }: Error) => {
+    // Other errors are those of messages to a process that has just ended.
+    if (pid === undefined) events.message({ mpreg: 'failing', reason: message })
+  })
+  return {
+    pid,
+    send(message) {
+      if (worker.isConnected()) worker.send(message, ignore)
+    },
+    kill: () => worker.process.kill('SIGKILL'),
+  }
+}
+
+function ignore(): void {}

@@ -1,0 +1,56 @@
+/** The machine of a node as a system: what dashboard, doctor and metrics show of its processes. */
+import type { SystemDefinition } from '../../systems/contract/index.ts'
+import { counter, counterBy } from '../../telemetry/index.ts'
+import type { CallCounts } from './calls/machine-call.ts'
+import { machineDoctor, machineFacts } from './doctor.ts'
+import { type MachineView, machineViews } from './machine-view.ts'
+import { machinePage, machineRows } from './page.ts'
+
+interface MachineSnapshot {
+  readonly restarts: number
+  readonly calls: Readonly<CallCounts> | undefined
+}
+
+const MOVED_BY = 'the node runs with --processes'
+
+export const machineSystem: SystemDefinition<object, MachineSnapshot | undefined> = {
+  name: 'machine',
+  capability: 'machine',
+  metrics: [
+    {
+      title: 'Processes of a machine',
+      metrics: [
+        counter(
+          'machine_restarts',
+          'How often the supervisor has started this process again after a failure.',
+          MOVED_BY,
+          (machine) => machine?.restarts,
+        ),
+        counterBy(
+          'event',
+          'machine_calls',
+          'Calls of clients that were handed to other processes, taken from them, rescued from one that ended, or interrupted with it.',
+          MOVED_BY,
+          (machine) => machine?.calls && Object.entries(machine.calls),
+        ),
+      ],
+    },
+  ],
+  charts: [],
+  page: machinePage,
+  doctor: machineDoctor,
+  isOn: (settings) => machineViews.has(settings),
+
+  create({ settings }) {
+    const own = machineViews.get(settings) as MachineView
+    return {
+      api: {},
+      rows: (type) => machineRows(type, own),
+      snapshot: () => ({
+        restarts: own.report.processes[own.number - 1]?.restarts ?? 0,
+        calls: own.callCounts,
+      }),
+      facts: () => machineFacts(own),
+    }
+  },
+}

@@ -1,0 +1,20 @@
+import { expect, it } from 'vitest'
+import { consumerId, programIn } from '../wire/index.ts'
+import { programOf } from './program-name.ts'
+
+it.each([
+  ['/srv/billing/mailer.mjs', 'mailer'],
+  ['/srv/billing/dist/index.js', 'billing'],
+  ['/srv/billing/src/main.ts', 'billing'],
+  ['/index.js', 'index'],
+  [undefined, 'node'],
+])('a program started as %s is called %s', (file, name) => {
+  expect(programOf(file)).toBe(name)
+})
+
+it('a consumer is named by its program, if it says what it is', () => {
+  const mailer = { program: 'mailer', pid: 4711, host: 'host-3' }
+  expect(programIn(consumerId('01MAB7RTXQ8W5N2C4D6F8G0H2J', mailer))).toEqual(mailer)
+  expect(programIn(consumerId('01MAB7RTXQ8W5N2C4D6F8G0H2J', undefined))).toBeUndefined()
+  expect(programIn('billing')).toBeUndefined()
+})

@@ -1,0 +1,38 @@
+/** No text that comes from outside stops, slows or fills a node. The long test sends every shape into every way in. */
+import { afterAll, expect, it } from 'vitest'
+import { createSeededRandom } from '../../src/base/index.ts'
+import { heldAfter, REQUEST_CHARACTERS } from './bounded.ts'
+import { openBorder } from './exposed-node.ts'
+import { growthProblem } from './linear.ts'
+import { SHAPES, type Shape } from './shapes.ts'
+import { WAYS_IN } from './ways-in.ts'
+
+const SEED = 14
+const REQUESTS_A_WAY = 3
+const TIMEOUT_MS = 240_000
+
+const border = await openBorder(['--max-old-space-size=256'])
+afterAll(() => border.close())
+
+it('a text costs time in proportion to its length, and neighbours are answered meanwhile', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const random = createSeededRandom(SEED, () => 0)
+  const problems: (string | undefined)[] = []
+  // One shape a way, and each shape at least once.
+  const shapes = random.sample(SHAPES, SHAPES.length)
+  for (const [index, way] of WAYS_IN.entries())
+    problems.push(await growthProblem(border, way, shapes[index % shapes.length] as Shape, SEED))
+  expect(problems.filter((problem) => problem !== undefined)).toEqual([])
+})
+
+it('long requests that are refused leave nothing behind, whichever way they come', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const ways = WAYS_IN.filter((way) => way.isTaken !== true)
+  // A single way that keeps its requests exceeds this.
+  expect(await heldAfter(border, ways, REQUESTS_A_WAY)).toBeLessThan(
+    (REQUESTS_A_WAY - 1) * REQUEST_CHARACTERS,
+  )
+  expect(border.isAlive).toBe(true)
+})

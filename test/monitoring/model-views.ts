@@ -1,0 +1,103 @@
+/** A modelled fabric behind the real management API. */
+
+import { createRealEnv, silentLog } from '../../src/base/index.ts'
+import type { ManagementServing, ManagementViews } from '../../src/http-api/index.ts'
+import { createEventRing, type EventRing } from '../../src/telemetry/index.ts'
+import type { Problem } from '../../src/wire/index.ts'
+import { recordsOf } from '../dashboard/model-audit.ts'
+import { type ModelFabric, modelFabric } from '../dashboard/model-fabric.ts'
+
+export interface ModelViews {
+  readonly fabric: ModelFabric
+  readonly events: EventRing
+  readonly views: ManagementViews
+}
+
+/** @param size of the fabric */
+export function modelViews(size: number, changes: Partial<ManagementViews> = {}): ModelViews {
+  const fabric = modelFabric({ nodes: size, now: Date.now() / 1000 })
+  const events = createEventRing(createRealEnv({ log: silentLog }))
+  const problems = new Map<string, Problem>(fabric.problems.map((problem) => [problem.id, problem]))
+  // Nodes round times to seconds.
+  const rounded = (time: number | null): number | null => time && Math.round(time)
+  const nodes = fabric.nodes
+    .map((row) => ({
+      ...row,
+      last_seen: Math.round(row.last_seen),
+      observed_at: rounded(row.observed_at),
+      started_at: rounded(row.started_at),
+      memory_bytes: row.memory_bytes && Number(row.memory_bytes.toPrecision(3)),
+    }))
+    .sort((a, b) => (a.node_id < b.node_id ? -1 : 1))
+  const clusters = fabric.clusters.toSorted((a, b) => (a.cluster_id < b.cluster_id ? -1 : 1))
+  const none = async () => undefined
+  const views: ManagementViews = {
+    problems: {
+      refresh: () => {},
+      health: () => fabric.health,
+      present: () => [...problems.values()],
+      past: () => fabric.past,
+      find: (id) => problems.get(id) ?? fabric.past.find((problem) => problem.id === id),
+      acknowledge(id, { actor: by, note }) {
+        const problem = problems.get(id)
+        const acknowledged = { at: fabric.startedAt, by, ...(note !== undefined && { note }) }
+        if (problem !== undefined) problems.set(id, { ...problem, acknowledged })
+        return problems.get(id)
+      },
+      withdraw(id) {
+        const problem = problems.get(id)
+        if (problem !== undefined) problems.set(id, { ...problem, acknowledged: null })
+        return problems.get(id)
+      },
+    },
+    silences: () => [],
+    nodes: () => nodes,
+    node: none,
+    debug: none,
+    log: none,
+    settings: { of: none, differences: async () => ({ differences: [], unknown: [] }) },
+    clusters: () => clusters,
+    edges: () => fabric.edges,
+    linkState: () => undefined,
+    audit: async () => ({ rows: recordsOf(fabric.changes), asked: 1, answered: 1 }),
+    tokens: async () => ({ rows: [], asked: 1, answered: 1 }),
+    clients: async () => ({ rows: [], connected: 0, asked: 1, answered: 1 }),
+    route: none,
+    functions: async () => ({ rows: fabric.functions, asked: 1, answered: 1 }),
+    topics: async () => ({ rows: [], asked: 1, answered: 1 }),
+    queues: async () => ({ rows: fabric.queues, asked: 1, answered: 1 }),
+    queue: none,
+    messages: none,
+    deadLetters: none,
+    systems: () => fabric.systems,
+    listed: async () => ({ rows: fabric.caches, asked: 1, answered: 1 }),
+    kinds: [{ kind: 'cache', subject: 'key' }],
+    explained: none,
+    resolve: none,
+    calls: async () => ({ calls: fabric.calls, known_since: fabric.startedAt }),
+    call: none,
+    changes: () => ({ changes: fabric.changes, known_since: fabric.startedAt }),
+    timeline: none,
+    events,
+    pages: () => [],
+    commands: [],
+    actions: [],
+    ...changes,
+  }
+  return { fabric, events, views }
+}
+
+export function serving(
+  views: ManagementViews,
+  more: Partial<ManagementServing> = {},
+): { readonly management: ManagementServing } {
+  return {
+    management: {
+      views,
+      pageFolder: async () => undefined,
+      changesEnabled: false,
+      allowInsecure: false,
+      ...more,
+    },
+  }
+}

@@ -1,0 +1,461 @@
+/** Numbers that no event of the scene moves: those that nothing moves while a node runs, and those that take rarer or rougher events. */
+
+const on = (path: string, prefix: string, ...fields: readonly string[]) =>
+  fields.map((field) => `${path} ${prefix}${field}`)
+
+const graphMonitor = (part: string, ...fields: readonly string[]) =>
+  on('/topology/analysis', `analysis.graph_monitor.${part}.`, ...fields)
+const resolver = (...fields: readonly string[]) =>
+  on('/discovery/cache', 'resolver_cache.', ...fields)
+/** Of catalog entries. */
+const ABSENT_KINDS = ['cache_profiles', 'caches', 'queues', 'services']
+
+/** By the reason. They may appear in the course of the scene; once there, they must stay as they are. */
+export const CONSTANT: Readonly<Record<string, readonly string[]>> = {
+  'where the node listens, since it started': [
+    '/ monitoring_port',
+    ...on('/transport/endpoints', 'transport_endpoints.', 'assignments[].port', 'last_updated'),
+  ],
+  'how many routes the service has': ['/endpoints total_endpoints'],
+  'a setting': [
+    ...on(
+      '/diagnosis',
+      'diagnosis.settings.',
+      'fabric_catalog_ttl_seconds',
+      'fabric_route_announce_interval_seconds',
+      'fabric_route_ttl_seconds',
+      'fabric_routing_max_hops',
+      'gossip_interval_seconds',
+      'send_buffer_bytes_max',
+    ),
+    ...on(
+      '/discovery/summary',
+      'summary_export.',
+      'hold_down_seconds',
+      'interval_seconds',
+      'store_forward_max_messages',
+      'store_forward_seconds',
+    ),
+  ],
+  'how the graph of clusters is watched': [
+    ...graphMonitor(
+      'cache_manager.thresholds',
+      'health_change',
+      'latency_change',
+      'load_change',
+      'reliability_change',
+    ),
+    ...graphMonitor('cache_manager.thresholds', 'utilization_change'),
+    ...graphMonitor(
+      'metrics_collector.collection_status',
+      'active_collectors',
+      'collection_interval',
+    ),
+    ...graphMonitor('optimizer.optimization_status', 'optimization_interval'),
+  ],
+  'when the node started': graphMonitor('monitoring_status', 'start_time'),
+  'a node knows clusters, no hubs': graphMonitor(
+    'graph_statistics.node_types',
+    'global_hub',
+    'local_hub',
+    'regional_hub',
+  ),
+  'what was asked for': on('/metrics/timeseries', '', 'duration_hours', 'resolution_minutes'),
+  'every policy of this scene applies; settings are taken up at once': [
+    '/config configuration.policies.compliance_percent',
+    '/config/policies policies.compliance_percent',
+    '/config configuration.version_info.pending_changes',
+  ],
+  'no threshold has this severity': ['/alerts severity_breakdown.info'],
+  'a cluster without a link to it is not listed, and the own one is there while the node is': [
+    '/health federation_health.unavailable_clusters',
+    '/health/summary health_summary.cluster_counts.unavailable',
+  ],
+  'there is no queue and no cache: none of their events can happen': [
+    ...on(
+      '/metrics/unified',
+      'unified_metrics.correlation_metrics.',
+      'pubsub_to_cache_events',
+      'pubsub_to_queue_events',
+      'queue_to_cache_events',
+      'rpc_to_cache_events',
+      'rpc_to_queue_events',
+    ),
+    '/metrics/unified unified_metrics.overall_health.systems_unavailable',
+  ],
+  'there is no queue, no cache and no service that a resolver could hold': ABSENT_KINDS.flatMap(
+    (kind) =>
+      resolver(
+        `entry_counts.${kind}`,
+        `stats.last_seed_counts.${kind}`,
+        `stats.last_prune_counts.${kind}`,
+        `stats.last_delta_counts.${kind}_added`,
+        `stats.last_delta_counts.${kind}_removed`,
+      ),
+  ),
+  'a resolver follows the catalog of its own process, which tells of nothing invalid':
+    resolver('stats.deltas_invalid'),
+}
+
+/** A test that makes it move, by file and by what stands in it. */
+export interface Elsewhere {
+  readonly names: readonly string[]
+  readonly file: string
+  /** The title of the test, or the member it looks at. */
+  readonly text: string
+}
+
+export const ELSEWHERE: readonly Elsewhere[] = [
+  {
+    names: on(
+      '/diagnosis',
+      'diagnosis.failures[].',
+      ...['callers', 'callers_failed', 'calls', 'calls_since', 'failed', 'last_at', 'since'],
+    ),
+    file: 'src/telemetry/doctor/watches/failing-calls.test.ts',
+    text: 'calls: 12, failed: 12, callers: 1, callers_failed: 1',
+  },
+  {
+    names: on('/diagnosis', 'diagnosis.alerts[].contributor.', 'last_at', 'seen_at[]'),
+    file: 'src/node/monitoring/contributors.test.ts',
+    text: 'facts: { last_at: NOW, shares }',
+  },
+  {
+    names: on('/diagnosis', 'diagnosis.members.', 'failed', 'total'),
+    file: 'test/fabric/losses.test.ts',
+    text: 'This side sees 5 of 7 nodes',
+  },
+  {
+    names: on('/diagnosis', 'diagnosis.peers[].dial.', 'last_at'),
+    file: 'src/fabric/dialing/dial-loop.test.ts',
+    text: 'last_attempt_at: 1_700_000_000',
+  },
+  {
+    // It may have its final value before anybody looks.
+    names: graphMonitor('metrics_collector.metrics_statistics', 'success_rate'),
+    file: 'src/fabric/routing/graph/metric-collector.test.ts',
+    text: 'update_successes: 0, success_rate: 0',
+  },
+  {
+    names: [...resolver('stats.deltas_skipped')],
+    file: 'src/systems/discovery/resolver/resolver.test.ts',
+    text: 'deltas_skipped: 1',
+  },
+  {
+    names: resolver('stats.last_delta_counts.topics_added'),
+    file: 'src/systems/discovery/streams/delta-stream.test.ts',
+    text: 'counts: { topics_added: 1 }',
+  },
+  {
+    names: resolver(
+      ...['functions', 'nodes', 'topics'].map((kind) => `stats.last_prune_counts.${kind}`),
+    ),
+    file: 'src/systems/discovery/resolver/resolver.test.ts',
+    text: 'last_prune_counts: { functions: 1 }',
+  },
+  {
+    names: [
+      ...on(
+        '/discovery/cache',
+        'summary_cache.stats.',
+        'messages_invalid',
+        'messages_skipped',
+        'summaries_expired',
+      ),
+    ],
+    file: 'src/systems/discovery/summaries/summary-store.test.ts',
+    text: 'summaries_expired: 1',
+  },
+  {
+    names: ['/discovery/summary summary_export.hold_downs_total'],
+    file: 'src/systems/discovery/summaries/summary-export.test.ts',
+    text: 'hold_downs_total).toBe(2)',
+  },
+  {
+    names: [
+      ...on('/topology', 'topology.federation.links[].', 'jitter_ms', 'packet_loss'),
+      ...graphMonitor(
+        'metrics_collector.recent_metrics_by_type',
+        'bandwidth',
+        'jitter',
+        'packet_loss',
+      ),
+    ],
+    file: 'src/node/wiring/graph-sources.test.ts',
+    text: "said('packet_loss')",
+  },
+  {
+    names: [
+      ...graphMonitor('metrics_collector.metrics_statistics', 'collection_errors', 'error_rate'),
+      ...graphMonitor(
+        'metrics_collector.metrics_statistics.refused_by_reason',
+        ...['out_of_range', 'too_old', 'too_uncertain', 'unknown_element'],
+      ),
+    ],
+    file: 'src/fabric/routing/graph/metric-collector.test.ts',
+    text: 'too_uncertain: 1',
+  },
+  {
+    names: [
+      ...graphMonitor(
+        'cache_manager.invalidations_by_reason',
+        ...['latency', 'reliability', 'usability', 'utilization'].map(
+          (what) => `edge_${what}_change`,
+        ),
+        ...['health', 'healthiness', 'load'].map((what) => `node_${what}_change`),
+        'edge_removed',
+      ),
+      ...graphMonitor('cache_manager', 'paths_dropped'),
+    ],
+    file: 'src/fabric/routing/graph/path-invalidation.test.ts',
+    text: 'invalidations_by_reason',
+  },
+  {
+    names: graphMonitor('graph_statistics', 'health_ratio'),
+    file: 'src/fabric/routing/graph/federation-graph.test.ts',
+    text: 'health_ratio',
+  },
+  {
+    names: [
+      ...graphMonitor(
+        'optimizer.optimization_history',
+        'total_optimizations',
+        ...[
+          'add_parallel_connection',
+          'add_redundancy',
+          'add_redundant_connection',
+          'load_balancing',
+        ].map((type) => `optimizations_by_type.${type}`),
+      ),
+      ...graphMonitor('optimizer', 'current_suggestions', 'suggestions_by_priority.*'),
+    ],
+    file: 'src/fabric/routing/graph/graph-optimizer.test.ts',
+    text: 'suggestions_by_priority',
+  },
+  {
+    names: on('/discovery/policy', 'policy.', 'access_total', 'audit_total', 'rule_count'),
+    file: 'test/cli/discovery-policy.test.ts',
+    text: 'rule_count: 1, audit_total: 4, access_total: 4',
+  },
+  {
+    names: ['/alerts severity_breakdown.warning'],
+    file: 'src/telemetry/alerts/alerts.test.ts',
+    text: "severity: 'warning'",
+  },
+  {
+    names: ['/metrics/unified unified_metrics.correlation_metrics.circuit_breaker_events'],
+    file: 'src/fabric/peers/peers.test.ts',
+    text: 'sends_refused_by_breaker',
+  },
+  {
+    names: [
+      ...on(
+        '/routing/link-state',
+        'link_state.',
+        'area_mismatch_rejects',
+        'stats.entries_expired',
+        'stats.updates_filtered',
+      ),
+      '/routing/link-state link_state.stats.updates_rejected',
+      '/routing/trace trace.link_state_hint.area_mismatch_rejects',
+    ],
+    file: 'src/fabric/routing/link-state/link-state.test.ts',
+    text: 'updates_filtered',
+  },
+]
+
+/**
+ * There only sometimes. Bottlenecks while the machine is busy enough: the processor time and memory they are taken from move with their own events.
+ * Suggestions for the moment in which a cluster has been heard of, and its link has not. Denials once somebody has been turned away.
+ */
+export const NOT_ALWAYS_THERE: readonly string[] = [
+  // Where no function has half of a figure.
+  ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'shares[].share'),
+  ...['cpu', 'memory'].flatMap((what) =>
+    on(
+      '/performance/bottlenecks',
+      `bottlenecks.${what}_bottlenecks[].`,
+      'current_value',
+      'threshold_value',
+    ),
+  ),
+  ...on(
+    '/topology/analysis',
+    'analysis.suggestions[].',
+    'estimated_improvement',
+    'implementation_cost',
+    'priority',
+  ),
+  // After a full garbage collection.
+  ...on('/diagnosis', 'diagnosis.process.', 'heap_kept_bytes', 'heap_limit_bytes'),
+  // On a busy machine, pings take long.
+  ...on('/diagnosis', 'diagnosis.slow_clusters[].', 'limit_ms', 'round_trip_ms', 'since'),
+]
+
+/** Events that metrics declare, and that are too rare or too rough for the scene: the test that makes each happen. */
+export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
+  'a cluster in trouble': {
+    file: 'test/fabric/recovery.test.ts',
+    text: 'mpreg_recovery_steps_total',
+  },
+  'a followed request': {
+    file: 'test/client/followed-calls.test.ts',
+    text: 'mpreg_commands_parts_total',
+  },
+  'a member is elected': {
+    file: 'test/raft/coordination.test.ts',
+    text: 'mpreg_raft_leader_changes_total',
+  },
+  'a program changes the state of a Raft group': {
+    file: 'test/raft/default-group.test.ts',
+    text: 'mpreg_raft_group_commands_applied_total',
+  },
+  'a key is set': { file: 'test/raft/coordination.test.ts', text: 'mpreg_coordination_keys' },
+  'hubs are used': { file: 'test/fabric/hub-processes.long.test.ts', text: 'mpreg_hub_links' },
+  'the node runs with --processes': {
+    file: 'test/multiprocess/machine.long.test.ts',
+    text: 'mpreg_machine_restarts_total',
+  },
+  jobs: { file: 'test/monitoring/job-numbers.test.ts', text: 'mpreg_queue_jobs_blocked: 1' },
+  'messages with keys': { file: 'test/monitoring/job-numbers.test.ts', text: 'messages_held: 1' },
+  presence: { file: 'test/monitoring/job-numbers.test.ts', text: 'mpreg_presence_members: 1' },
+  'a member too many': { file: 'test/client/presence.test.ts', text: 'refused: 2' },
+  'a list of members too long': {
+    file: 'src/pubsub/presence/watched-topic.test.ts',
+    text: 'omitted: 1',
+  },
+  'a lost change of presence': {
+    file: 'src/pubsub/presence/topic-watches.test.ts',
+    text: 'gaps).toBe(1)',
+  },
+  'a transaction': { file: 'test/ledger/node.test.ts', text: 'mpreg_ledger_height' },
+  'a refused transaction': {
+    file: 'test/ledger/node.test.ts',
+    text: 'mpreg_ledger_refusals_total 1',
+  },
+  'a proposal': { file: 'test/fabric/proposals.test.ts', text: 'mpreg_proposals_ended_total' },
+  'services are registered': {
+    file: 'test/dns/gateway.test.ts',
+    text: 'mpreg_services_registered',
+  },
+  'a source lists nodes': {
+    file: 'test/autodiscovery/nodes.test.ts',
+    text: 'mpreg_discovery_source_nodes',
+  },
+  'a source does not answer': {
+    file: 'src/systems/autodiscovery/finder.test.ts',
+    text: 'counts.errors',
+  },
+  'a DNS question': { file: 'test/dns/gateway.test.ts', text: 'mpreg_dns_questions_total' },
+  'change of another namespace': {
+    file: 'src/systems/discovery/resolver/resolver.test.ts',
+    text: 'deltas_skipped: 1',
+  },
+  'unusable summary': {
+    file: 'src/systems/discovery/summaries/summary-store.test.ts',
+    text: 'summaries_expired: 1',
+  },
+  'quick changes of a namespace': {
+    file: 'src/systems/discovery/summaries/summary-export.test.ts',
+    text: 'hold_downs_total).toBe(2)',
+  },
+  'namespace rules applied': { file: 'test/node/discovery.test.ts', text: 'policy_rules: 1' },
+  'more viewers than counters': {
+    file: 'src/authorization/access.test.ts',
+    text: 'expect(limit.evictedEarly).toBe(1)',
+  },
+  notification: { file: 'src/telemetry/alerts/notifier.test.ts', text: 'sent: 1, failed: 1' },
+  'too many notifications': { file: 'src/telemetry/alerts/notifier.test.ts', text: 'rate_limited' },
+  warning: { file: 'src/telemetry/alerts/alerts.test.ts', text: "severity: 'warning'" },
+  'unreachable owner': { file: 'src/fabric/catalog/owner-updates.test.ts', text: 'hidden_entries' },
+  'request of a refused cluster': {
+    file: 'src/node/sessions/admission.test.ts',
+    text: 'function_not_allowed',
+  },
+  'flood of gossip': { file: 'src/fabric/gossip/gossip.test.ts', text: 'rate_limited' },
+  'unreadable gossip': { file: 'src/fabric/gossip/gossip.test.ts', text: 'unreadable_messages' },
+  'silent node': { file: 'src/fabric/membership/membership.test.ts', text: 'nodes_recovered' },
+  'late answers': { file: 'src/fabric/membership/awareness.test.ts', text: 'local_health' },
+  'node not ready': {
+    file: 'test/monitoring/http.test.ts',
+    text: "checks: [{ name: 'listening', ok: false",
+  },
+  'second link to a node': { file: 'src/fabric/peers/peers.test.ts', text: 'links_replaced' },
+  'broken link': { file: 'src/fabric/peers/peers.test.ts', text: 'sends_refused_by_breaker' },
+  'full backlog': { file: 'src/pubsub/exchange.test.ts', text: 'dropped_total' },
+  'publication without a route': {
+    file: 'src/pubsub/forwarding.test.ts',
+    text: 'that nothing leads to is counted',
+  },
+  'slow link': { file: 'src/pubsub/forwarding.test.ts', text: 'copies_waiting' },
+  'publication by way of another node': {
+    file: 'src/pubsub/forwarding.test.ts',
+    text: 'along a line of three clusters',
+  },
+  'refused route': {
+    file: 'src/fabric/routing/path-vector/route-table.test.ts',
+    text: 'suppression_rejects',
+  },
+  'expired route': {
+    file: 'src/fabric/routing/path-vector/route-table.test.ts',
+    text: 'convergence_seconds',
+  },
+  'lost node': { file: 'test/monitoring/rare-numbers.test.ts', text: 'calls_lost' },
+  'answer without a route': {
+    file: 'test/monitoring/rare-numbers.test.ts',
+    text: 'replies_undeliverable',
+  },
+  'change during a partition': {
+    file: 'test/monitoring/rare-numbers.test.ts',
+    text: 'sync_differences',
+  },
+  'message of a system': {
+    file: 'src/fabric/routing/message-router.test.ts',
+    text: 'that can not leave is counted',
+  },
+  'message that strays': {
+    file: 'src/fabric/routing/headers.test.ts',
+    text: 'refuse a node that is in the path already',
+  },
+  'too many requests': { file: 'src/rpc/execution/executor.test.ts', text: 'requests_overloaded' },
+  'busy workers': { file: 'test/node/worker-pool.test.ts', text: 'waiting' },
+  'unreadable message': {
+    file: 'src/rpc/forwarding/forwarder.test.ts',
+    text: 'snapshot().malformed',
+  },
+  'frame for a system': { file: 'test/custom-systems/shared-counter.test.ts', text: 'counter-add' },
+  'answer that is too large': {
+    file: 'test/interop/one-node.test.ts',
+    text: 'when a result is larger than a message may be',
+  },
+  'refused connection': {
+    file: 'test/transport/access.test.ts',
+    text: 'network.snapshot().refused',
+  },
+  'nodes of other clusters': {
+    file: 'src/node/monitoring/telemetry.test.ts',
+    text: 'are counted by verdict, unless that is switched off',
+  },
+  'lost log line': {
+    file: 'src/node/runtime/stream-sink.test.ts',
+    text: 'loses records when the reader is gone',
+  },
+  error: { file: 'src/telemetry/log.test.ts', text: 'ERROR' },
+  'lost acknowledgement': {
+    file: 'test/queue/queue-federation.test.ts',
+    text: 'requests_duplicate).toBeGreaterThanOrEqual(1)',
+  },
+  'message for a queue elsewhere': {
+    file: 'test/queue/queue-federation.test.ts',
+    text: 'passed_on).toBeGreater',
+  },
+  'message that clusters vote on': {
+    file: 'src/systems/queue/cross-cluster/cluster-sends.test.ts',
+    text: 'dispatches: { delivered: 1 }',
+  },
+  'message about a queue that ends here': {
+    file: 'src/systems/queue/remote/federation.test.ts',
+    text: 'sends_refused: 1',
+  },
+  refusal: { file: 'src/authorization/access.test.ts', text: 'viewer_denied: 2' },
+}

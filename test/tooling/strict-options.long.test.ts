@@ -1,0 +1,49 @@
+/** With the tsconfig.json that `tsc --init` writes, a program can pass `undefined` for an option: `authToken: process.env.TOKEN`. */
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { root } from '../../scripts/bootstrap.mjs'
+
+/** What is left are no options of a call. */
+const ACCEPTED = [
+  // Definitions and implementations that a program writes out.
+  /actionsOn|\.systems?\b|\.timers\.|register\(\)\.returns|fabric\.nodes/,
+  // Records: of the ledger, of the wire, of measurements, and the parts of a cache key.
+  /\.ledger\.|queues\.(?:create|faultsOf|schedule)\(\)\.(?:\w+_\w+|moves|shared|options\.\w+)$/,
+  /clusterFitness|updateMetrics|\.conditions\.|\.cache\..*\.version$/,
+  // For `messages` an earlier overload takes `undefined`, as the program below shows.
+  /messages\(\)\.queueMax/,
+]
+
+it('options take undefined under exactOptionalPropertyTypes', () => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-strict-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const from = (file: string): string => JSON.stringify(path.join(root, file))
+  const program = `
+    import type { Found } from ${from('test/tooling/strict-options.ts')}
+    import { connect } from ${from('src/index.ts')}
+    const client = await connect({ url: '', authToken: process.env.TOKEN })
+    client.messages('#', { queueMax: undefined })
+    await client.publishWithReply('topic', 1, { timeoutMs: undefined })
+    export const none: never = [] as \`\${Found}!\`[]`
+  const compilerOptions = {
+    exactOptionalPropertyTypes: true,
+    noErrorTruncation: true,
+    rewriteRelativeImportExtensions: false,
+    typeRoots: [path.join(root, 'node_modules', '@types')],
+  }
+  const config = { extends: path.join(root, 'tsconfig.json'), compilerOptions, include: ['.'] }
+  writeFileSync(path.join(folder, 'program.mts'), program)
+  writeFileSync(path.join(folder, 'tsconfig.json'), JSON.stringify(config))
+
+  const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+  const { stdout } = spawnSync(process.execPath, [tsc], { cwd: folder, encoding: 'utf8' })
+
+  // Users get declarations, so what the compiler finds inside the sources does not concern them.
+  const errors = stdout.split('\n').filter((line) => line.startsWith('program.mts'))
+  expect(errors).toEqual([expect.stringContaining("is not assignable to type 'never'")])
+  const found = [...errors.join().matchAll(/"([^"]+)!"/g)].map(([, option = '']) => option)
+  expect(found.filter((option) => !ACCEPTED.some((kind) => kind.test(option)))).toEqual([])
+})

@@ -1,0 +1,66 @@
+/** A system is known by what it declares: besides its own files, only those know it that docs/architecture.md lists under "Adding a system". */
+import { globSync, readFileSync } from 'node:fs'
+import path from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { root } from '../../scripts/bootstrap.mjs'
+import { definitions } from '../../src/node/definitions.ts'
+import { sections } from '../../src/settings/schema.ts'
+
+const LISTED = [
+  'src/node/definitions.ts',
+  'src/settings/schema.ts',
+  'src/cli/commands.ts',
+  'src/index.ts',
+  'src/wire/index.ts',
+  // They check every setting that lists nodes.
+  'src/settings/tls-rules.ts',
+  'src/node/multiprocess/process-settings.ts',
+]
+/** They use a system as any program does. */
+const USERS = {
+  cache: ['src/systems/commands/function-waits.ts', 'src/debug/fabric/scenarios/replication.ts'],
+  ledger: ['src/ledger.ts', 'src/cli/audit-proof.ts'],
+  proposals: [],
+  recovery: [],
+}
+
+const CLIENTS = /^src\/(?:client\/|rpc\/|wire\/browser\.ts)/
+const COMMENTS = /^\s*(?:\/?\*|\/\/).*$/gm
+const texts = new Map(
+  globSync('src/**/*.ts', { cwd: root, exclude: ['**/*.test.ts'] }).map((file) => [
+    file.replaceAll(path.sep, '/'),
+    readFileSync(path.join(root, file), 'utf8').replace(COMMENTS, ''),
+  ]),
+)
+
+/** Files that import one of a system's own, or name one of its functions, settings or kinds of messages. Clients speak to all systems. */
+function filesThatKnow(name: string): string[] {
+  const own = new RegExp(`^src/(?:systems/${name}/|wire/${name}[-.]|cli/(?:demos/)?${name}\\.ts)`)
+  const { functions = {}, settings } = definitions.find((each) => each.name === name) ?? {}
+  const kinds = [
+    ...(texts.get(`src/wire/${name}-payloads.ts`) ?? '').matchAll(/literal\('(\w+)'\)/g),
+  ].map(([, kind]) => kind)
+  const fields = settings === undefined ? [] : Object.keys(sections[settings].fields)
+  const names = new RegExp(
+    `\\b(?:${[...Object.keys(functions), ...kinds, ...fields].join('|')})\\b`,
+  )
+  return [...texts].flatMap(([file, text]) => {
+    if (own.test(file) || CLIENTS.test(file)) return []
+    const imported = [...text.matchAll(/(?:from |import\()'(\.[^']+)'/g)].map(([, to = '']) =>
+      path.posix.join(path.posix.dirname(file), to),
+    )
+    return names.test(text) || imported.some((each) => own.test(each)) ? [file] : []
+  })
+}
+
+describe('a system', () => {
+  it.each(Object.entries(USERS))('is known only by the files that list it: %s', (name, users) => {
+    const known = filesThatKnow(name)
+    expect(known).toContain('src/node/definitions.ts')
+    expect(
+      known.filter(
+        (file) => !LISTED.includes(file) && !(users as readonly string[]).includes(file),
+      ),
+    ).toEqual([])
+  })
+})
