@@ -8,7 +8,10 @@ import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
 
 const long = '**/*.long.test.ts'
-/** They measure their process, or do to it what others must not see: each has one to itself. Some take so long that they have to begin early. */
+/**
+ * They measure their process, or do to it what others must not see: each has one to itself. Some
+ * take so long that they have to begin early.
+ */
 const alone = [
   'input-limits/**',
   'browser/**',
@@ -22,7 +25,10 @@ const alone = [
   'storage/full-disk-journal',
 ].map(testFiles)
 
-/** They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that the simulator is compiled once. */
+/**
+ * They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that
+ * the simulator is compiled once.
+ */
 const simulated = [
   'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
   'client/presence',
@@ -34,7 +40,10 @@ const simulated = [
   'simulator/**',
 ].map(testFiles)
 
-/** They take long, mostly to wait. They begin early, while the checks and the tests in virtual time keep the cores busy. */
+/**
+ * They take long, mostly to wait. They begin early, while the checks and the tests in virtual time
+ * keep the cores busy.
+ */
 const early = [
   'autodiscovery/sources',
   'cli/{doctor,mpreg}',
@@ -66,10 +75,14 @@ const isSingleRun = process.argv.includes('run')
 const isShuffled = process.argv.some((word) => word.startsWith('--sequence.shuffle'))
 const bundle = sourcesFolder()
 
-/** Most of what a short process does is to load its modules: those that tests start do it as `bin/mpreg` does. */
+/**
+ * Most of what a short process does is to load its modules: those that tests start do it as
+ * `bin/mpreg` does.
+ */
 const env = {
   NODE_COMPILE_CACHE: compileCache,
-  // The compiler and promtool are Go programs, and end soon: to collect their garbage only costs time.
+  // The compiler and promtool are Go programs, and end soon: to collect their garbage only costs
+  // time.
   GOGC: 'off',
   GOMEMLIMIT: '2GiB',
   NODE_OPTIONS:
@@ -85,22 +98,27 @@ export default defineConfig({
     environment: 'node',
     env,
     setupFiles: isSingleRun ? ['scripts/before-vitest-hooks.mjs'] : [],
-    // Processes rather than threads: tests may change directory, listen to signals and count async hooks.
+    // Processes rather than threads: tests may change directory, listen to signals and count async
+    // hooks.
     pool: 'forks',
-    // Many tests wait for a fabric rather than compute: more workers than cores keep a small machine busy.
+    // Many tests wait for a fabric rather than compute: more workers than cores keep a small
+    // machine busy.
     maxWorkers: Math.min(availableParallelism(), 4) + 3,
-    // For tests that hang, on a machine that has other things to do. What must happen in time is checked by the test itself.
+    // For tests that hang, on a machine that has other things to do. What must happen in time is
+    // checked by the test itself.
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 60_000 } },
-    // Node.js runs the sources by itself, as outside of tests. What Vite makes of them takes a quarter more processor time, since each use of an
-    // import is a call. It would be needed for `vi.mock` only: use `vi.spyOn` with `syncBuiltinESMExports`.
+    // Node.js runs the sources by itself, as outside of tests. What Vite makes of them takes a
+    // quarter more processor time, since each use of an import is a call. It would be needed for
+    // `vi.mock` only: use `vi.spyOn` with `syncBuiltinESMExports`.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     // A test that passes on the second try is a bug report, not a pass.
     retry: 0,
     slowTestThreshold: 2_000,
     sequence: isShuffled ? {} : { sequencer: EarlyFirst },
-    // They run in the order of their names: what takes longest begins first, and the small ones fill the end.
+    // They run in the order of their names: what takes longest begins first, and the small ones
+    // fill the end.
     projects: [
       {
         extends: true,
@@ -108,7 +126,8 @@ export default defineConfig({
       },
       {
         extends: true,
-        // They leave their process as they found it, so that the next file finds its modules, and the threads that run commands, in it.
+        // They leave their process as they found it, so that the next file finds its modules, and
+        // the threads that run commands, in it.
         test: {
           name: 'shared',
           include: ['test/**/*.test.ts'],
@@ -122,7 +141,8 @@ export default defineConfig({
       },
       {
         extends: true,
-        // Unit tests share their processes too. It holds because modules keep no state of their own.
+        // Unit tests share their processes too. It holds because modules keep no state of their
+        // own.
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts'],

@@ -1,6 +1,9 @@
 import { defineConfig } from 'vitest/config'
 
-/** Soak runs, wide seed sweeps and large clusters: too slow for every change, so `npm run test:long` runs them. */
+/**
+ * Soak runs, wide seed sweeps and large clusters: too slow for every change, so `npm run test:long`
+ * runs them.
+ */
 export default defineConfig({
   test: {
     include: ['src/**/*.long.test.ts', 'test/**/*.long.test.ts'],
@@ -8,7 +11,8 @@ export default defineConfig({
     pool: 'forks',
     // As in vitest.config.ts: Node.js runs the sources by itself.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    // A thousand simulated nodes know a million others. What they hold is measured after a collection.
+    // A thousand simulated nodes know a million others. What they hold is measured after a
+    // collection.
     execArgv: ['--max-old-space-size=8192', '--expose-gc'],
     testTimeout: 600_000,
     hookTimeout: 60_000,

@@ -1,4 +1,7 @@
-/** The load of caches over a connection: nine reads to one write, of 100 bytes each, over 10,000 keys that are all there. */
+/**
+ * The load of caches over a connection: nine reads to one write, of 100 bytes each, over 10,000
+ * keys that are all there.
+ */
 import type { LoadOperations } from './load.ts'
 import { promiseLoad } from './load.ts'
 import { PAYLOAD } from './payload.ts'

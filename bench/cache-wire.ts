@@ -8,7 +8,10 @@ import { startRole } from './role.ts'
 import type { CacheNode } from './roles/cache-node.ts'
 
 const IN_FLIGHT = 64
-/** Before the first run that counts, seconds of the same load. What runs once for 64 requests is optimized late. */
+/**
+ * Before the first run that counts, seconds of the same load. What runs once for 64 requests is
+ * optimized late.
+ */
 const WARM_UP_SECONDS = 4
 
 export async function benchCacheWire({ runs, seconds }: BenchOptions): Promise<void> {

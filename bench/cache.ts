@@ -1,4 +1,7 @@
-/** Our cache in process beside lru-cache: how fast it is when it is full, and how much it finds on traces of reads. */
+/**
+ * Our cache in process beside lru-cache: how fast it is when it is full, and how much it finds on
+ * traces of reads.
+ */
 import { LRUCache } from 'lru-cache'
 import { realClock } from '../src/base/index.ts'
 import { LocalCache } from '../src/systems/cache/engine/local-cache.ts'

@@ -1,4 +1,7 @@
-/** Three members that agree on values, all on this machine, and a client of their leader: ours, and etcd. */
+/**
+ * Three members that agree on values, all on this machine, and a client of their leader: ours, and
+ * etcd.
+ */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -53,7 +56,10 @@ export async function startOurs(checkout: string): Promise<CoordinationSystem> {
   }
 }
 
-/** Undefined when etcd, Go or its client library is not installed (Debian: `etcd-server`, `golang-go`, `golang-etcd-server-dev`). */
+/**
+ * Undefined when etcd, Go or its client library is not installed (Debian: `etcd-server`,
+ * `golang-go`, `golang-etcd-server-dev`).
+ */
 export async function startEtcd(): Promise<CoordinationSystem | undefined> {
   const { folder, remove } = makeFolder()
   const program = join(folder, 'etcd-client')

@@ -1,6 +1,7 @@
 /**
- * Shared settings beside etcd: three members on this machine, each with all on disk before it answers, and a client of the leader. Two cores are shared by
- * servers and client, so the processor time of the servers is as telling as the rates.
+ * Shared settings beside etcd: three members on this machine, each with all on disk before it
+ * answers, and a client of the leader. Two cores are shared by servers and client, so the processor
+ * time of the servers is as telling as the rates.
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'

@@ -1,6 +1,7 @@
 /**
- * The load of one publisher with its subscribers, for brokers with and without acknowledgements: a publication is in flight until its last
- * subscriber has it, and only then does the next one follow. The clock stops with the last delivery.
+ * The load of one publisher with its subscribers, for brokers with and without acknowledgements: a
+ * publication is in flight until its last subscriber has it, and only then does the next one
+ * follow. The clock stops with the last delivery.
  */
 import type { FanOutInput } from './fan-out.ts'
 
@@ -39,7 +40,9 @@ export class DeliveryWindow {
     return (this.#completed * this.#subscribers * 1000) / (performance.now() - beganMs)
   }
 
-  /** Call it for each message that reaches a subscriber, with the value that its program would use. */
+  /**
+   * Call it for each message that reaches a subscriber, with the value that its program would use.
+   */
   delivered(subscriber: number, payload: unknown): void {
     if (payload !== this.#payload) throw new Error(`a subscriber got ${String(payload)}`)
     const number = this.#received[subscriber] as number

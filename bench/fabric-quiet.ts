@@ -1,7 +1,8 @@
 /**
- * What a quiet node in a fabric of fifty costs: processor time and memory of a process with one node of the installed package. With another
- * checkout, there is a fabric of each at the same time, and their nodes are compared in pairs. In one fabric, the older nodes would gain from what the newer
- * ones do not send.
+ * What a quiet node in a fabric of fifty costs: processor time and memory of a process with one
+ * node of the installed package. With another checkout, there is a fabric of each at the same time,
+ * and their nodes are compared in pairs. In one fabric, the older nodes would gain from what the
+ * newer ones do not send.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -19,7 +20,10 @@ import { summarize } from './statistics.ts'
 
 const NODES = 50
 const PAIRS = 3
-/** The compiler has its work with a new node at first, and V8 tidies its heap twice more, 100 s and 200 s after the last time it was short of room. */
+/**
+ * The compiler has its work with a new node at first, and V8 tidies its heap twice more, 100 s and
+ * 200 s after the last time it was short of room.
+ */
 const SETTLE_SECONDS = 240
 const REST_SECONDS = 60
 

@@ -1,6 +1,6 @@
 /**
- * What a hop does to a call of 100 KB that is none of its business: new headers put into the text it came in, against parsing and printing
- * it anew. Both end with the bytes a socket takes.
+ * What a hop does to a call of 100 KB that is none of its business: new headers put into the text
+ * it came in, against parsing and printing it anew. Both end with the bytes a socket takes.
  */
 import {
   encodeFabricMessage,
@@ -66,7 +66,10 @@ function passedOn(headers: FabricHeaders): FabricHeaders {
   return { ...headers, routing_path: [...headers.routing_path, HOP] }
 }
 
-/** A call as it comes in at a middle hop: 100 KB of records with texts, numbers and nested values, as a table would be sent. */
+/**
+ * A call as it comes in at a middle hop: 100 KB of records with texts, numbers and nested values,
+ * as a table would be sent.
+ */
 function callFrame(): string {
   const rows: unknown[] = []
   for (let size = 0; size < PAYLOAD_BYTES; ) {

@@ -1,4 +1,7 @@
-/** Calls over no, one and three hops; what a quiet node costs; how fast nodes in one process find each other; what a hop does to 100 KB. */
+/**
+ * Calls over no, one and three hops; what a quiet node costs; how fast nodes in one process find
+ * each other; what a hop does to 100 KB.
+ */
 import { benchQuiet } from './fabric-quiet.ts'
 import { measureSplice } from './fabric-splice.ts'
 import type { LoadOperations } from './load.ts'
@@ -34,7 +37,10 @@ export async function benchFabric({
   report.print()
 }
 
-/** A chain a-b-c-d: each may dial its neighbours only. Functions: `local` on a, `one` on b, `three` on d. */
+/**
+ * A chain a-b-c-d: each may dial its neighbours only. Functions: `local` on a, `one` on b, `three`
+ * on d.
+ */
 async function benchHops(report: Report, runs: number, seconds: number): Promise<void> {
   const nodes: Role<FabricNodes>[] = []
   const urls: string[] = []
@@ -112,7 +118,10 @@ async function besideNats(
   await nats.stop()
 }
 
-/** Nodes with default settings in one process, started one after another: how long after the last start each lists all others. */
+/**
+ * Nodes with default settings in one process, started one after another: how long after the last
+ * start each lists all others.
+ */
 async function benchDiscovery(report: Report): Promise<void> {
   for (const size of DISCOVERY_SIZES) {
     const nodes = await startRole<FabricNodes>(role('fabric-node'), {

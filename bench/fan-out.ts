@@ -1,6 +1,7 @@
 /**
- * The load of one publisher with its subscribers: so many publications await their acknowledgement at any time. The clock stops when the
- * last delivery is in, so that nobody gains by piling up work.
+ * The load of one publisher with its subscribers: so many publications await their acknowledgement
+ * at any time. The clock stops when the last delivery is in, so that nobody gains by piling up
+ * work.
  */
 export interface FanOutInput {
   readonly seconds: number

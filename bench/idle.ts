@@ -1,9 +1,11 @@
 /**
- * Memory of idle connections: 5,000 clients connect and then say nothing; the growth of the server's resident set, by connection.
+ * Memory of idle connections: 5,000 clients connect and then say nothing; the growth of the
+ * server's resident set, by connection.
  *
- * The first reading is of a server that has never seen a client, so the code that a first handshake loads and compiles counts as well. The
- * kernel's socket buffers are not in the set. It is read twice at the end: as it is when the last client is in, with the litter of the
- * handshakes still in the heap, and after a garbage collection.
+ * The first reading is of a server that has never seen a client, so the code that a first handshake
+ * loads and compiles counts as well. The kernel's socket buffers are not in the set. It is read
+ * twice at the end: as it is when the last client is in, with the litter of the handshakes still in
+ * the heap, and after a garbage collection.
  */
 import type { BenchOptions } from './options.ts'
 import { Report } from './report.ts'

@@ -6,7 +6,10 @@ import { promisify } from 'node:util'
 
 const run = promisify(execFile)
 
-/** Packs a checkout and installs the result into an empty folder. @returns the folder of the package there */
+/**
+ * Packs a checkout and installs the result into an empty folder.
+ * @returns the folder of the package there
+ */
 export async function installPackage(checkout: string, folder: string): Promise<string> {
   await mkdir(folder, { recursive: true })
   const { stdout } = await run('npm', ['pack', '--json', '--pack-destination', folder], {

@@ -1,4 +1,7 @@
-/** The ledger: going on with a long chain beside a short one, and checking signed blocks beside their signatures alone. */
+/**
+ * The ledger: going on with a long chain beside a short one, and checking signed blocks beside
+ * their signatures alone.
+ */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'

@@ -1,6 +1,7 @@
 /**
- * The load of a client: so many requests in flight, or one after another. Shared by all contenders; what differs is only how a request
- * is made, which each role supplies in the style of its library, promises or callbacks.
+ * The load of a client: so many requests in flight, or one after another. Shared by all contenders;
+ * what differs is only how a request is made, which each role supplies in the style of its library,
+ * promises or callbacks.
  */
 import { quantile } from './statistics.ts'
 
@@ -48,7 +49,9 @@ export function promiseLoad(call: () => Promise<unknown>): LoadOperations {
   }
 }
 
-/** For a bare socket: `send` sends one request, and `onReply` is told whom to call for each reply. */
+/**
+ * For a bare socket: `send` sends one request, and `onReply` is told whom to call for each reply.
+ */
 export function callbackLoad(
   send: () => void,
   onReply: (receive: () => void) => void,
@@ -89,7 +92,10 @@ export function callbackLoad(
 /** Looking at the clock costs as much as some requests do, so it is done once in so many. */
 const COUNT_BETWEEN_LOOKS = 16
 
-/** Counts completions until the time is over; the rate is over the time really taken up to the last look. */
+/**
+ * Counts completions until the time is over; the rate is over the time really taken up to the last
+ * look.
+ */
 class Window {
   readonly #startedMs = performance.now()
   readonly #endMs: number

@@ -1,4 +1,7 @@
-/** Moleculer with its own TCP transporter, the fastest of its transporters that needs no broker; everything else at its default. */
+/**
+ * Moleculer with its own TCP transporter, the fastest of its transporters that needs no broker;
+ * everything else at its default.
+ */
 import { ServiceBroker } from 'moleculer'
 
 export interface MoleculerInput {

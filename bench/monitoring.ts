@@ -1,7 +1,9 @@
 /**
- * What it costs to be watched: calls to a node that is monitored and scraped beside one that is not, and how fast it tells under load.
+ * What it costs to be watched: calls to a node that is monitored and scraped beside one that is
+ * not, and how fast it tells under load.
  *
- * Beside the calls a second stands the processor time a call costs the node. On a machine that others use too it is the steadier of the two.
+ * Beside the calls a second stands the processor time a call costs the node. On a machine that
+ * others use too it is the steadier of the two.
  */
 import type { LoadOperations } from './load.ts'
 import type { BenchOptions } from './options.ts'

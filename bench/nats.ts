@@ -1,4 +1,6 @@
-/** A NATS broker for the run, when the program is installed (Debian: `apt-get install nats-server`). */
+/**
+ * A NATS broker for the run, when the program is installed (Debian: `apt-get install nats-server`).
+ */
 import { spawn } from 'node:child_process'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,7 +11,10 @@ export interface NatsBroker {
   stop(): Promise<void>
 }
 
-/** @param args further options of the program. @returns undefined when there is no `nats-server` on the search path */
+/**
+ * @param args further options of the program.
+ * @returns undefined when there is no `nats-server` on the search path
+ */
 export async function startNatsBroker(
   args: readonly string[] = [],
 ): Promise<NatsBroker | undefined> {

@@ -1,8 +1,10 @@
 /**
- * Interleaved measurement of two contenders: A B B A A B …, one after the other on the otherwise idle machine.
+ * Interleaved measurement of two contenders: A B B A A B …, one after the other on the otherwise
+ * idle machine.
  *
- * Absolute numbers drift with the machine; what two neighbouring runs say of each other does not. So a comparison is the median of the
- * ratios of the pairs, and its spread tells how far to trust it.
+ * Absolute numbers drift with the machine; what two neighbouring runs say of each other does not.
+ * So a comparison is the median of the ratios of the pairs, and its spread tells how far to trust
+ * it.
  */
 import { type Summary, summarize } from './statistics.ts'
 
@@ -22,7 +24,10 @@ export interface Contender {
 
 /** Pairs until both contenders are started anew. */
 const PAIRS_OF_A_START = 2
-/** Runs of each contender in such a pair, in turns: a machine that others use too changes its pace several times a second. */
+/**
+ * Runs of each contender in such a pair, in turns: a machine that others use too changes its pace
+ * several times a second.
+ */
 const SLICES = 4
 /** Turns of warming up. */
 const WARM_UP_TURNS = 4
@@ -36,9 +41,11 @@ export async function measurePairs(
 }
 
 /**
- * The same for contenders that differ by a few percent: each of a pair runs {@link SLICES} times, and they are started anew every few pairs. One
- * process of a program is a few percent faster than the next, for as long as it runs, since what its compiler chose first stays. One that is
- * started and warmed up before another is slower by as much (measured with two of a kind), so they take turns in that too.
+ * The same for contenders that differ by a few percent: each of a pair runs {@link SLICES} times,
+ * and they are started anew every few pairs. One process of a program is a few percent faster than
+ * the next, for as long as it runs, since what its compiler chose first stays. One that is started
+ * and warmed up before another is slower by as much (measured with two of a kind), so they take
+ * turns in that too.
  */
 export async function measureFreshPairs(
   runs: number,

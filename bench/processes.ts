@@ -1,7 +1,9 @@
 /**
- * Two processes beside one: the calls of one connection to a function that takes 1 ms of processor time.
+ * Two processes beside one: the calls of one connection to a function that takes 1 ms of processor
+ * time.
  *
- * The client shares the cores. So the ratio can reach 2 only if a call costs little besides its function; that overhead is measured too.
+ * The client shares the cores. So the ratio can reach 2 only if a call costs little besides its
+ * function; that overhead is measured too.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -67,7 +69,10 @@ async function startContender(args: readonly string[], port: number, count: numb
   const client = await startRole<SpinClient>(new URL('./roles/spin-client.ts', import.meta.url), {
     url: `ws://127.0.0.1:${port}`,
   })
-  /** For each run: processor time of a call beyond its function, in all processes and their supervisor. */
+  /**
+   * For each run: processor time of a call beyond its function, in all processes and their
+   * supervisor.
+   */
   const overheadUs: number[] = []
   const clientUs: number[] = []
 

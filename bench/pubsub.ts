@@ -1,4 +1,7 @@
-/** One publisher and its subscribers, each on a connection of its own and subscribed to the same wildcard pattern, beside a raw broadcaster and NATS. */
+/**
+ * One publisher and its subscribers, each on a connection of its own and subscribed to the same
+ * wildcard pattern, beside a raw broadcaster and NATS.
+ */
 import type { FanOutOperations } from './fan-out.ts'
 import { startNatsBroker } from './nats.ts'
 import type { BenchOptions } from './options.ts'
@@ -80,7 +83,9 @@ async function besideNats(report: Report, ws: string, options: BenchOptions): Pr
   await broker.stop()
 }
 
-/** One subscriber at a neighbour of the publisher's node, beside one at a node without neighbours. */
+/**
+ * One subscriber at a neighbour of the publisher's node, beside one at a node without neighbours.
+ */
 async function overALink(report: Report, options: BenchOptions): Promise<void> {
   const name = 'link_vs_local'
   if (!name.includes(options.only ?? '')) return

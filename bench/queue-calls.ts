@@ -1,6 +1,6 @@
 /**
- * How long other calls take at a node whose queue is at work: beside a durable queue, and beside one in memory that has as much to do, which is half of
- * what the durable one could.
+ * How long other calls take at a node whose queue is at work: beside a durable queue, and beside
+ * one in memory that has as much to do, which is half of what the durable one could.
  */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'

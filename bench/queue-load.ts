@@ -1,6 +1,7 @@
 /**
- * The load of queues: a producer that has so many messages on their way to the queue, and a consumer that handles as many at the same time. Shared
- * by all contenders; what differs is how a message is sent and taken, which each role supplies in the style of its library.
+ * The load of queues: a producer that has so many messages on their way to the queue, and a
+ * consumer that handles as many at the same time. Shared by all contenders; what differs is how a
+ * message is sent and taken, which each role supplies in the style of its library.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 

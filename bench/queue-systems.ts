@@ -11,7 +11,10 @@ import type { QueueNode, QueueNodeInput } from './roles/queue-node.ts'
 import type { QueueClientInput } from './roles/queue-producer.ts'
 
 export interface QueueSystem {
-  /** Messages a second that were sent, received and acknowledged, from the first call to the last acknowledgement. */
+  /**
+   * Messages a second that were sent, received and acknowledged, from the first call to the last
+   * acknowledgement.
+   */
   through(input: SendInput): Promise<number>
   readonly clients: readonly [producer: Role<Producer>, consumer: Role<Consumers>]
   stop(): Promise<void>
@@ -57,7 +60,10 @@ async function startClients(
   }
 }
 
-/** @param persistenceConfig null: messages are kept in memory. @param checkout the folder whose sources run */
+/**
+ * @param persistenceConfig null: messages are kept in memory.
+ * @param checkout the folder whose sources run
+ */
 export async function startQueueNode(
   persistenceConfig: QueueNodeInput['persistenceConfig'],
   checkout: string = root,

@@ -1,4 +1,7 @@
-/** What 1,000,000 waiting messages cost: start, memory and sending, beside the same node with an empty queue. */
+/**
+ * What 1,000,000 waiting messages cost: start, memory and sending, beside the same node with an
+ * empty queue.
+ */
 import { root } from '../scripts/bootstrap.mjs'
 import type { BenchOptions } from './options.ts'
 import { outcomeOf } from './pairs.ts'

@@ -1,6 +1,7 @@
 /**
- * Messages a second through a queue: sent, received and acknowledged. Ours in memory, in SQLite and in PostgreSQL, beside BullMQ on Redis,
- * JetStream, pg-boss on the same PostgreSQL, and bare SQLite.
+ * Messages a second through a queue: sent, received and acknowledged. Ours in memory, in SQLite and
+ * in PostgreSQL, beside BullMQ on Redis, JetStream, pg-boss on the same PostgreSQL, and bare
+ * SQLite.
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
@@ -155,7 +156,8 @@ function matches(beside: string | undefined): Match[] {
         }
       },
     },
-    // What the prototype of these queues reached, with more threads waking each other for one message.
+    // What the prototype of these queues reached, with more threads waking each other for one
+    // message.
     ...(
       [
         ['NORMAL', { '100b_1': '>= 0.016', '100b_64': '>= 0.17' }],

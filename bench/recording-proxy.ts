@@ -1,6 +1,7 @@
 /**
- * Records the frames that our client and our node really exchange, so that the bare contenders can carry the same bytes: a WebSocket
- * proxy in front of the node that keeps every message that passes through.
+ * Records the frames that our client and our node really exchange, so that the bare contenders can
+ * carry the same bytes: a WebSocket proxy in front of the node that keeps every message that passes
+ * through.
  */
 import type { AddressInfo } from 'node:net'
 import { type RawData, WebSocket, WebSocketServer } from 'ws'

@@ -1,4 +1,7 @@
-/** A Redis server for the run, when the program is installed (Debian: `apt-get install redis-server`). */
+/**
+ * A Redis server for the run, when the program is installed (Debian: `apt-get install
+ * redis-server`).
+ */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +13,10 @@ export interface RedisServer {
   stop(): Promise<void>
 }
 
-/** @param appendFsync when its append-only file reaches the disk; `never`: it has none. @returns undefined when there is no `redis-server` on the search path */
+/**
+ * @param appendFsync when its append-only file reaches the disk; `never`: it has none.
+ * @returns undefined when there is no `redis-server` on the search path
+ */
 export async function startRedis(
   appendFsync: 'everysec' | 'always' | 'never',
 ): Promise<RedisServer | undefined> {

@@ -1,4 +1,6 @@
-/** What a benchmark prints: a table for people and, as the last line, one JSON object for programs. */
+/**
+ * What a benchmark prints: a table for people and, as the last line, one JSON object for programs.
+ */
 import type { PairOutcome } from './pairs.ts'
 import type { Summary } from './statistics.ts'
 

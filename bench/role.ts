@@ -1,8 +1,10 @@
 /**
- * Processes of a benchmark. Every contender's server and client is a process of its own ("role", one file in roles/), so that no two
- * share a heap, a compiler's view of the types or an event loop. The bench asks for one thing at a time; whoever is not asked sleeps.
+ * Processes of a benchmark. Every contender's server and client is a process of its own ("role",
+ * one file in roles/), so that no two share a heap, a compiler's view of the types or an event
+ * loop. The bench asks for one thing at a time; whoever is not asked sleeps.
  *
- * This is both ends of the conversation: {@link startRole} for the bench, {@link serveRole} for the role.
+ * This is both ends of the conversation: {@link startRole} for the bench, {@link serveRole} for the
+ * role.
  */
 import { type ChildProcess, fork, spawnSync } from 'node:child_process'
 
@@ -60,17 +62,19 @@ export async function startRole<O extends Operations>(
 }
 
 /**
- * Keeps the event loop of a role on one processor, where the system knows `taskset` and has that many; a system without goes on as it was. Its other
- * threads stay free. Who shares a processor with whom is otherwise up to the scheduler, and for a server and its client worth more than the few
- * percent some benchmarks look for.
+ * Keeps the event loop of a role on one processor, where the system knows `taskset` and has that
+ * many; a system without goes on as it was. Its other threads stay free. Who shares a processor
+ * with whom is otherwise up to the scheduler, and for a server and its client worth more than the
+ * few percent some benchmarks look for.
  */
 export function pin({ pid }: { readonly pid: number }, processor: number): void {
   spawnSync('taskset', ['--cpu-list', '--pid', String(processor), String(pid)], { stdio: 'ignore' })
 }
 
 /**
- * Gives the event loop of a role a processor whenever it has work, before all ordinary processes. What is measured then does not depend on the
- * scheduler, nor much on what else the machine does. Its other threads come next, so that the loop waits for none of them.
+ * Gives the event loop of a role a processor whenever it has work, before all ordinary processes.
+ * What is measured then does not depend on the scheduler, nor much on what else the machine does.
+ * Its other threads come next, so that the loop waits for none of them.
  * @returns false where the system has no `chrt`, or does not allow it
  */
 export function reserve({ pid }: { readonly pid: number }): boolean {
@@ -100,7 +104,10 @@ export function roleInput<T>(): T {
   return JSON.parse(process.argv[2] ?? 'null') as T
 }
 
-/** Tells the bench that the role is ready, answers its questions one after another, and ends the process when the bench goes. */
+/**
+ * Tells the bench that the role is ready, answers its questions one after another, and ends the
+ * process when the bench goes.
+ */
 export function serveRole(operations: Operations): void {
   process.on('message', async ({ operation, input }: Question) => {
     try {

@@ -1,4 +1,7 @@
-/** Path-vector routing: selecting, taking in announcements with and without signatures, and the memory of a table. */
+/**
+ * Path-vector routing: selecting, taking in announcements with and without signatures, and the
+ * memory of a table.
+ */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'

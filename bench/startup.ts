@@ -1,6 +1,7 @@
 /**
- * Start of a node from an installed package: `npm pack`, `npm install` of the result into an empty folder, then `mpreg server start` as a user
- * would type it, until it prints its URL. Beside it, a Node.js process that prints one line: what no program of this runtime can go below.
+ * Start of a node from an installed package: `npm pack`, `npm install` of the result into an empty
+ * folder, then `mpreg server start` as a user would type it, until it prints its URL. Beside it, a
+ * Node.js process that prints one line: what no program of this runtime can go below.
  */
 import { spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -1,4 +1,7 @@
-/** Summaries of a few dozen measurements. Medians, because a run that a neighbour disturbed must not move the result. */
+/**
+ * Summaries of a few dozen measurements. Medians, because a run that a neighbour disturbed must not
+ * move the result.
+ */
 
 export interface Summary {
   readonly median: number
@@ -7,7 +10,9 @@ export interface Summary {
   /** Interquartile range: the middle half of the measurements lies between these. */
   readonly lower: number
   readonly upper: number
-  /** Where the median of everything that could be measured lies, with a confidence of at least 95 %. */
+  /**
+   * Where the median of everything that could be measured lies, with a confidence of at least 95 %.
+   */
   readonly medianInterval: readonly [lower: number, upper: number]
   readonly count: number
 }
@@ -26,8 +31,8 @@ export function summarize(values: readonly number[]): Summary {
 }
 
 /**
- * The order statistics that a fair coin leaves out with at most 2.5 % on either side: nothing is assumed of the distribution. Of fewer than six
- * values it is their whole span.
+ * The order statistics that a fair coin leaves out with at most 2.5 % on either side: nothing is
+ * assumed of the distribution. Of fewer than six values it is their whole span.
  */
 function medianInterval(sorted: readonly number[]): readonly [lower: number, upper: number] {
   const count = sorted.length

@@ -1,4 +1,6 @@
-/** Topic matching: our trie and qlobber, 10,000 wildcard subscriptions, topics never seen before. */
+/**
+ * Topic matching: our trie and qlobber, 10,000 wildcard subscriptions, topics never seen before.
+ */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'

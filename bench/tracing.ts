@@ -1,4 +1,7 @@
-/** What tracing costs: calls of a local function, and over one hop, with 1 % and with all of them traced, beside a node that does not trace. */
+/**
+ * What tracing costs: calls of a local function, and over one hop, with 1 % and with all of them
+ * traced, beside a node that does not trace.
+ */
 import type { SettingsInput } from '../src/node/index.ts'
 import type { LoadOperations, ThroughputInput } from './load.ts'
 import type { BenchOptions } from './options.ts'

@@ -1,8 +1,10 @@
 /**
- * What a change costs every call, publication and queue message: the processor time of this checkout beside that of another one, `--beside DIR`.
+ * What a change costs every call, publication and queue message: the processor time of this
+ * checkout beside that of another one, `--beside DIR`.
  *
- * Time of nodes and clients together, since work may move from one to the other. Nothing is asked of the other checkout but its roles `node-server`,
- * `node-client`, `node-subscribers`, `fabric-node` and `fabric-client`, and its sources.
+ * Time of nodes and clients together, since work may move from one to the other. Nothing is asked
+ * of the other checkout but its roles `node-server`, `node-client`, `node-subscribers`,
+ * `fabric-node` and `fabric-client`, and its sources.
  */
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -126,7 +128,10 @@ function startDurableQueueWithIds(checkout: string, seconds: number): Promise<Co
 
 type Process = Pick<Role<Operations>, 'pid' | 'stop'>
 
-/** @param processes the node that is asked, then the others. @param perform works for so many seconds; how many operations a second there were */
+/**
+ * @param processes the node that is asked, then the others.
+ * @param perform works for so many seconds; how many operations a second there were
+ */
 function contender(
   processes: readonly Process[],
   seconds: number,

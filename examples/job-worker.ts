@@ -1,5 +1,6 @@
 /**
- * A worker whose jobs have results, report their progress, and can be cancelled. Node, worker and sender share this process; they could be three.
+ * A worker whose jobs have results, report their progress, and can be cancelled. Node, worker and
+ * sender share this process; they could be three.
  *
  *     node examples/job-worker.ts
  *

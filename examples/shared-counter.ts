@@ -1,5 +1,6 @@
 /**
- * A system of your own: counters that nodes share. Each node announces and stores what it has counted. The value of a counter is the sum of all nodes.
+ * A system of your own: counters that nodes share. Each node announces and stores what it has
+ * counted. The value of a counter is the sum of all nodes.
  *
  *     node examples/shared-counter.ts     two nodes count visits together
  *
@@ -31,7 +32,10 @@ const ANNOUNCED_EVERY_MS = 100
 
 const action = actionsOn<Counters>('counter')
 
-/** What a node knows of the system before it runs: commands, metrics, the dashboard and the documentation are derived from this. */
+/**
+ * What a node knows of the system before it runs: commands, metrics, the dashboard and the
+ * documentation are derived from this.
+ */
 export const sharedCounter: SystemDefinition<Counters, CounterSnapshot> = {
   name: 'counter',
   logScopes: { counter: { component: 'shared counters', aliases: [] } },
@@ -184,7 +188,10 @@ class CounterSystem implements System<Counters, CounterSnapshot> {
     return [...this.#countsByNode(name).values()].reduce((sum, count) => sum + count, 0)
   }
 
-  /** From the catalog, which has what other nodes have announced. The own count is newer here than there. */
+  /**
+   * From the catalog, which has what other nodes have announced. The own count is newer here than
+   * there.
+   */
   #countsByNode(name: string): Map<string, number> {
     const counts = new Map<string, number>()
     for (const entry of this.#fabric?.catalog.list('services') ?? []) {

@@ -1,5 +1,6 @@
 /**
- * Three nodes that survive a kill. Each is a process with the same function, and together they keep a shared setting.
+ * Three nodes that survive a kill. Each is a process with the same function, and together they keep
+ * a shared setting.
  *
  *     node examples/three-nodes.ts [PORT PORT PORT]
  *

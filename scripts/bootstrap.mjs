@@ -1,8 +1,10 @@
 /**
- * Installs the dependencies when they are not what the lockfile says, so that a fresh clone needs no separate set-up step.
+ * Installs the dependencies when they are not what the lockfile says, so that a fresh clone needs
+ * no separate set-up step.
  *
- * This file and run.mjs are the only code that must run on whatever Node.js happens to be on the PATH (18 or newer), before
- * anything is installed. Everything else runs on the pinned Node.js that the installation brings along.
+ * This file and run.mjs are the only code that must run on whatever Node.js happens to be on the
+ * PATH (18 or newer), before anything is installed. Everything else runs on the pinned Node.js that
+ * the installation brings along.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -21,7 +23,10 @@ export const pinnedNode = path.join(
   process.platform === 'win32' ? 'node.exe' : 'node',
 )
 
-/** The schema library as one file. It stands in the package's own folder, so that another version does not find it. */
+/**
+ * The schema library as one file. It stands in the package's own folder, so that another version
+ * does not find it.
+ */
 export const typeboxFile = path.join(root, 'node_modules', 'typebox', 'one-file.mjs')
 
 /** Where Node.js keeps what it compiled of the sources. */
@@ -34,10 +39,12 @@ const lockFile = path.join(root, '.install.lock')
 const LOCK_PATIENCE_MS = 10 * 60_000
 
 /**
- * Brings node_modules into the state the lockfile describes; returns at once (a few milliseconds) when it already is.
- * Safe to run from several processes at the same time: one installs, the others wait for it.
+ * Brings node_modules into the state the lockfile describes; returns at once (a few milliseconds)
+ * when it already is. Safe to run from several processes at the same time: one installs, the others
+ * wait for it.
  *
- * @param {(child: import('node:child_process').ChildProcess) => void} [onChild] is told of the npm process, to pass signals on
+ * @param {(child: import('node:child_process').ChildProcess) => void} [onChild] is told of the npm
+ *   process, to pass signals on
  * @throws {Error} with a sentence for the user when the installation fails
  */
 export async function ensureInstalled(onChild = () => {}) {
@@ -53,8 +60,8 @@ export async function ensureInstalled(onChild = () => {}) {
 }
 
 /**
- * Lets programs in a checkout import 'mpreg' without a build: in the place of each compiled entry of the package stands a module that passes on
- * the source.
+ * Lets programs in a checkout import 'mpreg' without a build: in the place of each compiled entry
+ * of the package stands a module that passes on the source.
  */
 export function importSources() {
   const dist = path.join(root, 'dist')
@@ -73,8 +80,9 @@ export function importSources() {
 }
 
 /**
- * npm records what it installed in node_modules/.package-lock.json, as its last act. Every required package must be there in the
- * locked version. Optional ones may be absent: they are binaries for other platforms.
+ * npm records what it installed in node_modules/.package-lock.json, as its last act. Every required
+ * package must be there in the locked version. Optional ones may be absent: they are binaries for
+ * other platforms.
  */
 function isCurrent() {
   if (!existsSync(pinnedNode)) return false
@@ -135,14 +143,20 @@ async function install(onChild) {
   }
 }
 
-/** The npm that started us, where there is one; else the one on the PATH. Other package managers would ignore our lockfile. */
+/**
+ * The npm that started us, where there is one; else the one on the PATH. Other package managers
+ * would ignore our lockfile.
+ */
 function npmCommand() {
   const execPath = process.env.npm_execpath
   if (execPath && path.basename(execPath).startsWith('npm')) return [process.execPath, execPath]
   return [process.platform === 'win32' ? 'npm.cmd' : 'npm']
 }
 
-/** A user's npm settings arrive here as variables, and some would leave out just the packages that are needed. */
+/**
+ * A user's npm settings arrive here as variables, and some would leave out just the packages that
+ * are needed.
+ */
 function installEnv() {
   const unwanted =
     /^npm_config_(omit|production|only|ignore_scripts|engine_strict|dry_run|global|prefix|local_prefix)$/i
@@ -151,7 +165,8 @@ function installEnv() {
 }
 
 /**
- * Runs `work` while no other process does what the same file stands for. The file names its owner, so that a killed one does not block the next.
+ * Runs `work` while no other process does what the same file stands for. The file names its owner,
+ * so that a killed one does not block the next.
  *
  * @template T
  * @param {string} file

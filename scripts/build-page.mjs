@@ -1,6 +1,7 @@
 /**
- * Builds the dashboard into dist/ui, from where each node serves it at /ui/. `npm run build` does it for the package, and a node in a checkout when
- * somebody opens its page. One process builds at a time, and the page that others are serving stays whole meanwhile.
+ * Builds the dashboard into dist/ui, from where each node serves it at /ui/. `npm run build` does
+ * it for the package, and a node in a checkout when somebody opens its page. One process builds at
+ * a time, and the page that others are serving stays whole meanwhile.
  */
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import path from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * `npm run build`: compiles src/ into dist/ for publishing, and the dashboard into dist/ui. A checkout never needs it; there the sources run as they
- * are.
+ * `npm run build`: compiles src/ into dist/ for publishing, and the dashboard into dist/ui. A
+ * checkout never needs it; there the sources run as they are.
  */
 import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'

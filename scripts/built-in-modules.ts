@@ -1,8 +1,9 @@
 /**
  * Turns the imports of built-in modules in a joined file into calls of `process.getBuiltinModule`.
  *
- * For an import, Node.js reads every member of the module. That loads what it would otherwise load on first use, such as file streams, Web Crypto
- * and standard input, and takes a fifteenth of the start of a node.
+ * For an import, Node.js reads every member of the module. That loads what it would otherwise load
+ * on first use, such as file streams, Web Crypto and standard input, and takes a fifteenth of the
+ * start of a node.
  */
 
 /** As the bundler prints them, at the top of a file. Other forms stay imports. */

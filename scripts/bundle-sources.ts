@@ -1,9 +1,10 @@
 /**
- * Joins the sources, and the packages they use, into few files for the processes that tests start. To load a thousand modules costs each of
- * them more than what a node does at its start.
+ * Joins the sources, and the packages they use, into few files for the processes that tests start.
+ * To load a thousand modules costs each of them more than what a node does at its start.
  *
- * `npm test` makes the bundle, and vitest.config.ts names its folder to the processes (`load-sources.mjs`). The folder has the name of its
- * content, so that no test runs code that has changed since.
+ * `npm test` makes the bundle, and vitest.config.ts names its folder to the processes
+ * (`load-sources.mjs`). The folder has the name of its content, so that no test runs code that has
+ * changed since.
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -30,7 +31,10 @@ const PREFIX = 'sources-'
 /** A run of the tests may still use a bundle that was made before the last change. */
 const KEPT_MS = 24 * 60 * 60_000
 
-/** What is loaded together: the modules of these files, and all that they import. Other modules get files of their own. */
+/**
+ * What is loaded together: the modules of these files, and all that they import. Other modules get
+ * files of their own.
+ */
 const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
   thread: ['src/storage/sqlite/worker.ts'],
   client: ['src/client-node.ts'],
@@ -56,7 +60,9 @@ await client.close()
 await node.stop()
 `
 
-/** Loaded from their own folders: they start threads, are shared with programs, or are seldom used. */
+/**
+ * Loaded from their own folders: they start threads, are shared with programs, or are seldom used.
+ */
 const APART = [
   /^@(?:nestjs|opentelemetry)\//,
   /^(?:nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
@@ -170,13 +176,19 @@ function loadedTogether(
   return together
 }
 
-/** Each module gets its own file. V8 searches a file's exports one by one whenever it compiles a function, and a whole node has three thousand. */
+/**
+ * Each module gets its own file. V8 searches a file's exports one by one whenever it compiles a
+ * function, and a whole node has three thousand.
+ */
 function moduleOf(id: string): string {
   const [top, ...folders] = path.relative(root, path.dirname(id)).split(path.sep)
   return top === 'src' ? folders.slice(0, folders[0] === 'systems' ? 2 : 1).join('-') : 'packages'
 }
 
-/** Fills the compile cache with the files of a node, so that the first processes of the tests do not all compile them. */
+/**
+ * Fills the compile cache with the files of a node, so that the first processes of the tests do not
+ * all compile them.
+ */
 function compile(folder: string): void {
   const program = path.join(folder, 'first-start.js')
   writeFileSync(program, FIRST_START)

@@ -1,7 +1,8 @@
 /**
  * Makes one file of the schema library, for a checkout: `node scripts/bundle-typebox.ts`.
  *
- * As published it is 709 modules, which cost a starting node 230 ms and 31 MB to load one by one; bundled and shaken it is 31 ms and 6 MB.
+ * As published it is 709 modules, which cost a starting node 230 ms and 31 MB to load one by one;
+ * bundled and shaken it is 31 ms and 6 MB.
  */
 import { renameSync } from 'node:fs'
 import path from 'node:path'

@@ -1,6 +1,7 @@
 /**
- * Fills the compile cache of Node.js with the sources and the tests, before the workers start. A process writes that cache only when it ends.
- * Without this step, each worker would compile the type stripper, and then strip the same two thousand files.
+ * Fills the compile cache of Node.js with the sources and the tests, before the workers start. A
+ * process writes that cache only when it ends. Without this step, each worker would compile the
+ * type stripper, and then strip the same two thousand files.
  */
 import { globSync } from 'node:fs'
 import path from 'node:path'

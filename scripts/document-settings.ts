@@ -1,4 +1,7 @@
-/** Writes the help of each setting into the compiled types, so that editors show it where a program gives settings. */
+/**
+ * Writes the help of each setting into the compiled types, so that editors show it where a program
+ * gives settings.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { settingFields } from '../src/settings/schema.ts'

@@ -1,5 +1,6 @@
 /**
- * Preloaded (`--import`) into what run.mjs starts: ends this process when run.mjs has gone without a word, as after a SIGKILL.
+ * Preloaded (`--import`) into what run.mjs starts: ends this process when run.mjs has gone without
+ * a word, as after a SIGKILL.
  */
 import { isMainThread } from 'node:worker_threads'
 

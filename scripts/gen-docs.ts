@@ -1,9 +1,11 @@
 /**
- * Writes the generated part of the documentation: docs/settings.md and docs/metrics.md as a whole, the tables of logs in docs/monitoring.md, the actions in docs/cli.md, the
- * table of modules in docs/architecture.md, and the tools in docs/testing.md.
+ * Writes the generated part of the documentation: docs/settings.md and docs/metrics.md as a whole,
+ * the tables of logs in docs/monitoring.md, the actions in docs/cli.md, the table of modules in
+ * docs/architecture.md, and the tools in docs/testing.md.
  *
  *     node scripts/gen-docs.ts           write
- *     node scripts/gen-docs.ts --check   write nothing; exit 1 and name the files when they are stale
+ *     node scripts/gen-docs.ts --check
+ *         write nothing; exit 1 and name the files when they are stale
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,7 +1,8 @@
 /**
  * Checks the import rules of .dependency-cruiser.cjs: `node scripts/import-rules.ts`.
  *
- * It calls dependency-cruiser as a library, because the command line can not tell "nothing is wrong" from "nothing was read".
+ * It calls dependency-cruiser as a library, because the command line can not tell "nothing is
+ * wrong" from "nothing was read".
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -17,7 +18,8 @@ import {
 } from 'dependency-cruiser'
 import { root } from './bootstrap.mjs'
 
-// dependency-cruiser walks the sources with swc's visitor, which stops at `using` declarations: "Unknown statement type".
+// dependency-cruiser walks the sources with swc's visitor, which stops at `using` declarations:
+// "Unknown statement type".
 const visitStatement = Visitor.prototype.visitStatement
 Visitor.prototype.visitStatement = function (statement: Statement | UsingDeclaration): Statement {
   if (statement.type !== 'UsingDeclaration') return visitStatement.call(this, statement)
@@ -34,13 +36,19 @@ interface UsingDeclaration {
 export interface ImportReport {
   /** Modules of this project that were read. */
   readonly modules: number
-  /** TypeScript files below src/. `modules` can not be much smaller, or the sources were not understood. */
+  /**
+   * TypeScript files below src/. `modules` can not be much smaller, or the sources were not
+   * understood.
+   */
   readonly sources: number
   /** One sentence for each import that breaks a rule. */
   readonly violations: readonly string[]
 }
 
-/** @param base the folder that holds src/ and the other places; the rules are always those of this repository */
+/**
+ * @param base the folder that holds src/ and the other places; the rules are always those of this
+ *   repository
+ */
 export async function checkImports(base: string): Promise<ImportReport> {
   const { forbidden, options } = createRequire(import.meta.url)(
     path.join(root, '.dependency-cruiser.cjs'),
@@ -58,7 +66,8 @@ export async function checkImports(base: string): Promise<ImportReport> {
       throw new Error(`dependency-cruiser answered with text: ${output}`)
     return output
   }
-  // dependency-cruiser searches the whole graph again for each import. It gets the rule on cycles only when there is one to name.
+  // dependency-cruiser searches the whole graph again for each import. It gets the rule on cycles
+  // only when there is one to name.
   let output = await apply(forbidden.filter(({ name }: IForbiddenRuleType) => name !== 'no-cycles'))
   if (hasCycle(output)) output = await apply(forbidden)
   return {

@@ -1,7 +1,9 @@
 /**
- * Joins the modules of dist/ into few files. A node needs six hundred of them, and each costs it 25 KB and a part of its start, whatever is in it.
+ * Joins the modules of dist/ into few files. A node needs six hundred of them, and each costs it 25
+ * KB and a part of its start, whatever is in it.
  *
- * What the package exports, its command, and the files that threads and processes start with stay where they are, and so do all declarations.
+ * What the package exports, its command, and the files that threads and processes start with stay
+ * where they are, and so do all declarations.
  */
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -14,16 +16,22 @@ import { loadGroups } from './load-groups.ts'
 /** Stands for the place a module had before it was joined with others. */
 const PLACE = 'place-of:'
 const PLACES = new RegExp(`(["'\`])${PLACE}([^"'\`]+)\\1`, 'g')
-/** How a module names the file of a thread or process: `.ts` in a checkout, `.js` in the package. */
+/**
+ * How a module names the file of a thread or process: `.ts` in a checkout, `.js` in the package.
+ */
 const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
 
-/** Ends the program on a Node.js that is too old. It exports nothing, and must run before all others. */
+/**
+ * Ends the program on a Node.js that is too old. It exports nothing, and must run before all
+ * others.
+ */
 const FIRST = 'platform/node-version.js'
 const FOR_BROWSERS = 'client/index'
 
 /**
- * Libraries of which the package includes the parts that it uses, with the file of their licence. A starting node would load them as 730 modules.
- * Those that read from the network stay dependencies, so that users can update them.
+ * Libraries of which the package includes the parts that it uses, with the file of their licence. A
+ * starting node would load them as 730 modules. Those that read from the network stay dependencies,
+ * so that users can update them.
  */
 const INCLUDED: Readonly<Record<string, string>> = {
   '@noble/hashes': 'LICENSE',
@@ -34,7 +42,8 @@ const INCLUDED: Readonly<Record<string, string>> = {
 
 export async function joinModules(dist: string): Promise<void> {
   const modules = globSync('**/*.js', { cwd: dist, exclude: ['ui/**'] })
-  // In dist/, which every build begins by removing: what a failed one left behind must not be published.
+  // In dist/, which every build begins by removing: what a failed one left behind must not be
+  // published.
   const joined = path.join(dist, '.joined')
   const entries = entriesOf(dist, modules)
   const beginWithCheck = exportedEntries().filter((name) => name !== FOR_BROWSERS)

@@ -1,16 +1,20 @@
 /**
  * Decides which modules share a file of the package.
  *
- * Left alone, the bundler makes a file for each combination of importers. A starting node then loads two hundred files, and each costs a third of a
- * millisecond. Here, modules share a file if the same kinds of programs load them. A module is loaded by at least the programs that load its importers,
- * so these files never import each other in a cycle.
+ * Left alone, the bundler makes a file for each combination of importers. A starting node then
+ * loads two hundred files, and each costs a third of a millisecond. Here, modules share a file if
+ * the same kinds of programs load them. A module is loaded by at least the programs that load its
+ * importers, so these files never import each other in a cycle.
  */
 import path from 'node:path'
 import type { OutputChunk } from 'rolldown'
 
 const NODE = 'node/lifecycle/create-node'
 
-/** What a node with default settings loads before it listens. A module that is missing here still works, from files of its own. */
+/**
+ * What a node with default settings loads before it listens. A module that is missing here still
+ * works, from files of its own.
+ */
 export const NODE_MODULES: readonly string[] = [
   NODE,
   'node/monitoring/meters',
@@ -32,7 +36,10 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   call: ['cli/client'],
 }
 
-/** The other commands, in classes by the code that they need: a small one must not load what a large one shares with a node. */
+/**
+ * The other commands, in classes by the code that they need: a small one must not load what a large
+ * one shares with a node.
+ */
 const COMMAND_BYTES_MAX = [250_000, 650_000, Number.POSITIVE_INFINITY]
 
 /**

@@ -1,8 +1,10 @@
 /**
- * Preloaded in a checkout, where the sources run as they are: has them load the schema library as one file, and takes their imports of each other at
- * their word. To look each of them up on disk costs a starting node 100 ms.
+ * Preloaded in a checkout, where the sources run as they are: has them load the schema library as
+ * one file, and takes their imports of each other at their word. To look each of them up on disk
+ * costs a starting node 100 ms.
  *
- * Processes that tests start load them from the bundle of bundle-sources.ts, where there is one of the present sources.
+ * Processes that tests start load them from the bundle of bundle-sources.ts, where there is one of
+ * the present sources.
  */
 import { existsSync } from 'node:fs'
 import nodeModule from 'node:module'
@@ -41,8 +43,8 @@ function found(url) {
 }
 
 /**
- * Tests themselves run the sources, so that their stack traces name them. So do programs on the command line and processes with a preload of their
- * own: these look at modules, or change them.
+ * Tests themselves run the sources, so that their stack traces name them. So do programs on the
+ * command line and processes with a preload of their own: these look at modules, or change them.
  */
 function bundleOfThisProcess() {
   const folder = process.env.SOURCES_BUNDLE

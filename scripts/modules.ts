@@ -1,6 +1,7 @@
 /**
- * The modules of src/, lowest first, by their folders. The import rules, the table in docs/architecture.md and the tests of the linter's rules are derived from this
- * list; biome.json repeats the marked ones, which test/tooling checks.
+ * The modules of src/, lowest first, by their folders. The import rules, the table in
+ * docs/architecture.md and the tests of the linter's rules are derived from this list; biome.json
+ * repeats the marked ones, which test/tooling checks.
  */
 export interface Layer {
   /** Modules on one line do not import one another. */
@@ -13,7 +14,10 @@ export interface Layer {
   readonly alsoSees?: readonly string[]
   /** Only modules that name a reserved module may import it. */
   readonly isReserved?: true
-  /** Time, chance, timers, files and sockets reach it through `Env` alone, so that it runs unchanged in the simulator. */
+  /**
+   * Time, chance, timers, files and sockets reach it through `Env` alone, so that it runs unchanged
+   * in the simulator.
+   */
   readonly isPure?: true
   /** It handles messages: no function is written in an assignment to a property there. */
   readonly isHotPath?: true

@@ -1,9 +1,10 @@
 /**
- * npm runs this after an installation in a checkout and after packing it: programs there import the sources. It also runs it before it packs the
- * checkout, be it for `npm pack` or for another project that installs it from git or from a folder: those get compiled files.
+ * npm runs this after an installation in a checkout and after packing it: programs there import the
+ * sources. It also runs it before it packs the checkout, be it for `npm pack` or for another
+ * project that installs it from git or from a folder: those get compiled files.
  *
- * npm warns whoever installs a tarball that names a `prepare` script. So that line is taken out of package.json while npm packs, and `postpack`
- * puts it back.
+ * npm warns whoever installs a tarball that names a `prepare` script. So that line is taken out of
+ * package.json while npm packs, and `postpack` puts it back.
  */
 import { appendFileSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -18,7 +19,8 @@ const {
   npm_command: command,
   npm_config_local_prefix: project = '.',
   npm_lifecycle_event: event,
-  // For a git URL, npm first installs in a clone of its own, with this variable set, and then packs the clone.
+  // For a git URL, npm first installs in a clone of its own, with this variable set, and then packs
+  // the clone.
   _PACOTE_NO_PREPARE_: gitUrls,
 } = process.env
 const isOwnProject = realpathSync(project) === realpathSync(root)
@@ -39,7 +41,10 @@ function editManifest(edit) {
   writeFileSync(MANIFEST, edit(readFileSync(MANIFEST, 'utf8')))
 }
 
-/** npm hides what the scripts of a dependency print, so for those the line goes to the terminal itself. */
+/**
+ * npm hides what the scripts of a dependency print, so for those the line goes to the terminal
+ * itself.
+ */
 function announceBuild() {
   const line = 'mpreg: building the package from its sources, which takes about a minute …'
   if (isOwnProject && !isClone) {

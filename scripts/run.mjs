@@ -1,9 +1,11 @@
 /**
- * `node scripts/run.mjs FILE [ARGUMENT …]`: installs what is missing, then runs FILE on the pinned Node.js.
+ * `node scripts/run.mjs FILE [ARGUMENT …]`: installs what is missing, then runs FILE on the pinned
+ * Node.js.
  *
- * All npm scripts go through here instead of through prestart/pretest hooks, which npm skips under `ignore-scripts=true`.
- * This process stays only to stand for the real one: it passes signals down, passes the exit status up, and goes when its own
- * parent goes. It may run on any Node.js from 18 on.
+ * All npm scripts go through here instead of through prestart/pretest hooks, which npm skips under
+ * `ignore-scripts=true`. This process stays only to stand for the real one: it passes signals down,
+ * passes the exit status up, and goes when its own parent goes. It may run on any Node.js from 18
+ * on.
  */
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -13,7 +15,9 @@ import { ensureInstalled, pinnedNode, root } from './bootstrap.mjs'
 
 /** How often a vanished parent is looked for. */
 const PARENT_POLL_MS = 250
-/** What a child gets to end in good order before it is killed, once nobody is left to wait for it. */
+/**
+ * What a child gets to end in good order before it is killed, once nobody is left to wait for it.
+ */
 const ORPHAN_GRACE_MS = 10_000
 
 const preloaded = ['follow-parent.mjs', 'load-sources.mjs'].flatMap((name) => [
@@ -22,11 +26,13 @@ const preloaded = ['follow-parent.mjs', 'load-sources.mjs'].flatMap((name) => [
 ])
 
 /**
- * Runs a file on the pinned Node.js and ends this process as that one ended: same exit code, or same signal.
+ * Runs a file on the pinned Node.js and ends this process as that one ended: same exit code, or
+ * same signal.
  *
  * @param {string[]} args the file and its arguments
  * @param {NodeJS.ProcessEnv} [env] extra variables for it
- * @param {boolean} [outlivesParent] go on when whoever started this has ended: npm leaves orphans behind, an operator's shell means it
+ * @param {boolean} [outlivesParent] go on when whoever started this has ended: npm leaves orphans
+ *   behind, an operator's shell means it
  */
 export async function run(args, env = {}, outlivesParent = false) {
   let child
@@ -37,7 +43,8 @@ export async function run(args, env = {}, outlivesParent = false) {
     if (child) child.kill(signal)
   }
   const onSignal = (signal) => {
-    // Ctrl-C in a terminal reaches the whole process group. Passing it on would make it two, and the second of two means "at once".
+    // Ctrl-C in a terminal reaches the whole process group. Passing it on would make it two, and
+    // the second of two means "at once".
     if ((signal === 'SIGINT' || signal === 'SIGQUIT') && process.stdin.isTTY && child) return
     pass(signal)
   }
@@ -89,9 +96,10 @@ export async function run(args, env = {}, outlivesParent = false) {
 /**
  * Calls `then` once, when the process that started us has gone.
  *
- * npm starts a script through a shell. A SIGTERM to npm ends that shell and never reaches us: our parent changes. A SIGKILL to npm
- * leaves the shell, which waits for us, so under npm the parent of our parent counts as well (only Linux can be asked cheaply;
- * elsewhere the shell usually replaces itself by us).
+ * npm starts a script through a shell. A SIGTERM to npm ends that shell and never reaches us: our
+ * parent changes. A SIGKILL to npm leaves the shell, which waits for us, so under npm the parent of
+ * our parent counts as well (only Linux can be asked cheaply; elsewhere the shell usually replaces
+ * itself by us).
  */
 function whenOrphaned(then) {
   const parent = process.ppid
@@ -108,7 +116,8 @@ function whenOrphaned(then) {
 
 function parentOf(pid) {
   try {
-    // The command name stands in parentheses and may hold anything, so count the fields from its end: state, parent.
+    // The command name stands in parentheses and may hold anything, so count the fields from its
+    // end: state, parent.
     return Number(
       readFileSync(`/proc/${pid}/stat`, 'utf8')
         .replace(/^.*\) /s, '')

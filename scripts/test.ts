@@ -1,13 +1,16 @@
 /**
- * `npm test`: everything that must hold before a change is done. All of it runs even when an early part fails.
+ * `npm test`: everything that must hold before a change is done. All of it runs even when an early
+ * part fails.
  *
  *   npm test                  the static checks, and beside them all tests but the long ones
- *   npm test -- PATTERN …     only the tests whose path matches (further options go to vitest as they are)
- *   npm run check             what a change breaks first: types, lint, import rules, and the tests beside the code
+ *   npm test -- PATTERN …
+ *       only the tests whose path matches (further options go to vitest as they are)
+ *   npm run check
+ *       what a change breaks first: types, lint, import rules, and the tests beside the code
  *   npm run test:long         only the long ones
  *
- * The last line reads `N passed, N failed`. It counts tests, and each failed check as one failure more, so that a red run never
- * ends with "0 failed".
+ * The last line reads `N passed, N failed`. It counts tests, and each failed check as one failure
+ * more, so that a red run never ends with "0 failed".
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -41,7 +44,10 @@ interface RunOptions {
 
 const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
 
-/** Each checker of the compiler works out the shared types again, so it gets only the cores that the tests leave. */
+/**
+ * Each checker of the compiler works out the shared types again, so it gets only the cores that the
+ * tests leave.
+ */
 const checkers = Math.min(4, Math.max(1, availableParallelism() - 2))
 
 /** What the compiler knows of files that have not changed since stays in `cache`. */
@@ -51,7 +57,10 @@ const types = (cache: string): string[] => [
   ...['--incremental', '--tsBuildInfoFile', `node_modules/.cache/${cache}.json`],
 ]
 
-/** The compiler is a Go program that keeps nearly all it allocates, so it collects garbage only near a limit. */
+/**
+ * The compiler is a Go program that keeps nearly all it allocates, so it collects garbage only near
+ * a limit.
+ */
 const RARE_COLLECTIONS = { GOGC: 'off', GOMEMLIMIT: `${1 + 2 * checkers}GiB` }
 
 const checks: readonly Check[] = [
@@ -102,7 +111,10 @@ async function main(args: string[]): Promise<void> {
   process.exitCode = failed > 0 ? 1 : 0
 }
 
-/** Both steps only save time. If one fails, as on a syntax error, each process compiles the sources itself. */
+/**
+ * Both steps only save time. If one fails, as on a syntax error, each process compiles the sources
+ * itself.
+ */
 async function prepareSources(): Promise<void> {
   const variables = { NODE_COMPILE_CACHE: compileCache }
   await Promise.allSettled([
@@ -136,7 +148,10 @@ function startChecks(todo: readonly Check[]): RunningCheck[] {
   return todo.map(({ script, title }) => ({ title, outcome: run(script) }))
 }
 
-/** In their order. @returns the titles of those that failed */
+/**
+ * In their order.
+ * @returns the titles of those that failed
+ */
 async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> {
   const failed: string[] = []
   for (const { outcome, title } of checks) {
@@ -150,8 +165,9 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
 }
 
 /**
- * Tests with sockets and processes wait much, so they get more workers than there are cores. Tests in virtual time only compute: each further
- * worker would load and optimise the same code again. They run beside the others, and fill the time in which those wait.
+ * Tests with sockets and processes wait much, so they get more workers than there are cores. Tests
+ * in virtual time only compute: each further worker would load and optimise the same code again.
+ * They run beside the others, and fill the time in which those wait.
  */
 async function runAllTests(config: string): Promise<Totals> {
   const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
@@ -195,7 +211,10 @@ async function runVitest(
   }
 }
 
-/** Each child leads its own process group, because some tools are launchers that would leave the real program behind. */
+/**
+ * Each child leads its own process group, because some tools are launchers that would leave the
+ * real program behind.
+ */
 function runNode(
   args: readonly string[],
   { mode, variables = {}, isLowPriority = false }: RunOptions,
@@ -234,7 +253,10 @@ function runNode(
   })
 }
 
-/** Linux may share the cores equally among sessions (autogroup, sched(7)). Each child has one, so that gets the priority too. */
+/**
+ * Linux may share the cores equally among sessions (autogroup, sched(7)). Each child has one, so
+ * that gets the priority too.
+ */
 function lowerPriority(pid: number): void {
   const priority = constants.priority.PRIORITY_BELOW_NORMAL
   setPriority(pid, priority)

@@ -1,6 +1,6 @@
 /**
- * A vitest reporter that writes the totals of a run, as JSON, to the file named by MPREG_TEST_TOTALS. vitest's printed summary is
- * for people, and free to change.
+ * A vitest reporter that writes the totals of a run, as JSON, to the file named by
+ * MPREG_TEST_TOTALS. vitest's printed summary is for people, and free to change.
  */
 import { writeFileSync } from 'node:fs'
 import type { Reporter, TestModule } from 'vitest/node'

@@ -8,7 +8,9 @@ const DIRECTIVE = /biome-ignore|@ts-expect-error|<reference /
 const TAG = /\s+(?=@(?:param|returns|throws|internal|deprecated|default|example|see|template)\b)/g
 /** A line that begins like this starts a new paragraph: a tag, or an item of a list. */
 const PARAGRAPH_START = /^(?:@|[-*] |\d+\. )/
-/** A line break never falls inside `{@link name}`, or before a word that would start a paragraph. */
+/**
+ * A line break never falls inside `{@link name}`, or before a word that would start a paragraph.
+ */
 const WORD = /(?:\{@link [^}]*\}|\S)+(?: +(?:@\S+|[-*]|\d+\.)(?= ))*/g
 
 /** Returns the numbers of the lines on which a comment passes the width. */
@@ -28,8 +30,8 @@ export function wideCommentLines(file: string, text: string): number[] {
 }
 
 /**
- * Wraps each paragraph that is too wide, and gives each JSDoc tag its own line. Code samples, tables
- * and comments that share their line with code stay as they are.
+ * Wraps each paragraph that is too wide, and gives each JSDoc tag its own line. Code samples,
+ * tables and comments that share their line with code stay as they are.
  */
 export function wrapComments(file: string, text: string): string {
   let result = text

@@ -25,29 +25,47 @@ export * from './client/index.ts'
 
 let network: SocketNetwork | undefined
 
-/** Connects with the types of a contract, and checks events and queue messages against it. @throws TransportError */
+/**
+ * Connects with the types of a contract, and checks events and queue messages against it.
+ * @throws TransportError
+ */
 export function connect<C extends Contract>(
   options: ClientOptions & { readonly contract: C },
 ): Promise<TypedClient<C>>
-/** Connects with the types of an {@link Api}: `connect<Shop>(url)`. @throws TransportError */
+/**
+ * Connects with the types of an {@link Api}: `connect<Shop>(url)`.
+ * @throws TransportError
+ */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
 ): Promise<TypedClient<NoInfer<A>>>
-/** Connects to a node by `ws:`, `wss:`, `tcp:` or `tcps:` URL. @throws TransportError */
+/**
+ * Connects to a node by `ws:`, `wss:`, `tcp:` or `tcps:` URL.
+ * @throws TransportError
+ */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   return connectWith(dialer(), await traced(named(connectOptions(target, second))))
 }
 
-/** Connects with the types of a contract, and checks events and queue messages against it. @throws NotConnectedError */
+/**
+ * Connects with the types of a contract, and checks events and queue messages against it.
+ * @throws NotConnectedError
+ */
 export function connectCluster<C extends Contract>(
   options: ClusterClientOptions & { readonly contract: C },
 ): Promise<TypedClusterClient<C>>
-/** Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`. @throws NotConnectedError */
+/**
+ * Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`.
+ * @throws NotConnectedError
+ */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
 ): Promise<TypedClusterClient<NoInfer<A>>>
-/** Connects to a cluster by URLs of some of its nodes. @throws NotConnectedError */
+/**
+ * Connects to a cluster by URLs of some of its nodes.
+ * @throws NotConnectedError
+ */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F>>
@@ -61,7 +79,10 @@ function named<O extends Pick<ClientOptions, 'program'>>(options: O): O {
     : options
 }
 
-/** Where an OpenTelemetry SDK is registered, its tracer is taken; where none is, nothing of that is even loaded. */
+/**
+ * Where an OpenTelemetry SDK is registered, its tracer is taken; where none is, nothing of that is
+ * even loaded.
+ */
 async function traced<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
   if (options?.tracer !== undefined || !isOpenTelemetryRegistered()) return options
   const { createClientTracer } = await import('./platform/client-tracer.ts')

@@ -1,5 +1,6 @@
 /**
- * The plugin for Fastify: a node that starts and closes with the instance, and serves clients on its port.
+ * The plugin for Fastify: a node that starts and closes with the instance, and serves clients on
+ * its port.
  *
  * @example
  * const app = fastify()
@@ -50,7 +51,8 @@ async function plugin(app: FastifyInstance, options: FastifyMpregOptions): Promi
 }
 
 export const fastifyMpreg: FastifyPluginAsync<FastifyMpregOptions> = Object.assign(plugin, {
-  // What the package fastify-plugin sets: the decoration belongs to the parent, and other plugins can depend on the name.
+  // What the package fastify-plugin sets: the decoration belongs to the parent, and other plugins
+  // can depend on the name.
   [Symbol.for('skip-override')]: true,
   [Symbol.for('plugin-meta')]: { name: 'mpreg', fastify: '5.x' },
 })

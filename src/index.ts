@@ -1,8 +1,8 @@
 /**
  * MPREG: RPC, events, queues and cache over one fabric of nodes.
  *
- * `createNode` runs a node in this process; `connect` talks to one from anywhere. The client alone, which also runs in browsers, is
- * `mpreg/client`.
+ * `createNode` runs a node in this process; `connect` talks to one from anywhere. The client alone,
+ * which also runs in browsers, is `mpreg/client`.
  */
 
 export * from './client-node.ts'

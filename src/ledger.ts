@@ -1,11 +1,11 @@
 /**
- * The ledger: transactions, blocks and votes that nobody can change unnoticed, in the format of the Python implementation.
+ * The ledger: transactions, blocks and votes that nobody can change unnoticed, in the format of the
+ * Python implementation.
  *
- * @example
- * const signer = createSigner(generateKeyPair().private_key)
- * await using ledger = await openLedger('shipping.sqlite', createChain({ id: 'shipping' }))
- * const sent = createTransaction({ sender: 'oak', receiver: 'elm', data: { crates: 12 } })
- * await ledger.append('oak', [signTransaction(sent, signer)])       // resolves when the block is on disk
+ * @example const signer = createSigner(generateKeyPair().private_key) await using ledger = await
+ *   openLedger('shipping.sqlite', createChain({ id: 'shipping' })) const sent = createTransaction({
+ *   sender: 'oak', receiver: 'elm', data: { crates: 12 } }) await ledger.append('oak',
+ *   [signTransaction(sent, signer)]) // resolves when the block is on disk
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import './platform/node-version.ts'
@@ -75,7 +75,10 @@ export { float, RawJson } from './wire/index.ts'
 /** Where time and ids come from; default: this machine. */
 type World = Pick<Env, 'clock' | 'random'>
 
-/** A hash for a list of bytes, and proofs that one is in it. @throws MerkleTreeError */
+/**
+ * A hash for a list of bytes, and proofs that one is in it.
+ * @throws MerkleTreeError
+ */
 export function createMerkleTree(leaves: readonly Uint8Array[] = []): MerkleTree {
   return new MerkleTree(sha256, leaves)
 }
@@ -89,22 +92,35 @@ export function createTransaction(init: TransactionInit, env?: World): Transacti
   return newTransaction(env ?? world(), init)
 }
 
-/** The first block of a chain. @throws BlockError */
+/**
+ * The first block of a chain.
+ * @throws BlockError
+ */
 export function createGenesis(init: GenesisInit, env?: World): Block {
   return newGenesis(env ?? world(), init)
 }
 
-/** The block after `previous`. @throws BlockError */
+/**
+ * The block after `previous`.
+ * @throws BlockError
+ */
 export function nextBlock(previous: Block, init: NextBlockInit, env?: World): Block {
   return newNextBlock(env ?? world(), previous, init)
 }
 
-/** A chain of one block. @throws ChainError, BlockError */
+/**
+ * A chain of one block.
+ * @throws ChainError, BlockError
+ */
 export function createChain(init: Partial<ChainInit> = {}, env?: World): Chain {
   return newChain(env ?? world(), init)
 }
 
-/** Reads a chain of any implementation, as JSON text or what that was parsed to, and checks all of it. @throws ChainError, BlockError */
+/**
+ * Reads a chain of any implementation, as JSON text or what that was parsed to, and checks all of
+ * it.
+ * @throws ChainError, BlockError
+ */
 export function decodeChain(given: unknown, rules?: ChainRules, env?: World): Chain {
   return readChain(given, (env ?? world()).clock.wall(), rules)
 }
@@ -114,7 +130,8 @@ export interface StoredLedger extends Ledger, AsyncDisposable {
 }
 
 /**
- * A ledger in a SQLite file, which Python programs can open too. If the file has a chain with the id of `chain`, the ledger goes on with that one.
+ * A ledger in a SQLite file, which Python programs can open too. If the file has a chain with the
+ * id of `chain`, the ledger goes on with that one.
  * @throws ChainError, BlockError, StorageError (by way of the promise)
  */
 export async function openLedger(path: string, chain: Chain, env?: World): Promise<StoredLedger> {
@@ -128,7 +145,10 @@ export async function openLedger(path: string, chain: Chain, env?: World): Promi
   }
 }
 
-/** Checks a chain in a file, which is not changed. @throws ChainError, BlockError, StorageError (by way of the promise) */
+/**
+ * Checks a chain in a file, which is not changed.
+ * @throws ChainError, BlockError, StorageError (by way of the promise)
+ */
 export async function verifyLedger(
   path: string,
   options: Omit<VerifyOptions, 'now'> = {},
@@ -141,12 +161,18 @@ export async function verifyLedger(
   }
 }
 
-/** An organisation that votes, and has each step on its chain. @throws DaoError */
+/**
+ * An organisation that votes, and has each step on its chain.
+ * @throws DaoError
+ */
 export function createDao(init: DaoInit, env?: World): Dao {
   return newDao(env ?? world(), init)
 }
 
-/** @param given what `daoJson` printed, or what that was parsed to. @throws DaoError, ChainError, BlockError */
+/**
+ * @param given what `daoJson` printed, or what that was parsed to.
+ * @throws DaoError, ChainError, BlockError
+ */
 export function decodeDao(
   given: unknown,
   options?: Parameters<typeof readDao>[2],
@@ -155,7 +181,11 @@ export function decodeDao(
   return readDao(env ?? world(), given, options)
 }
 
-/** An organisation as a chain records it, so that everybody can count the votes. @param init as it was created. @throws DaoError */
+/**
+ * An organisation as a chain records it, so that everybody can count the votes.
+ * @param init as it was created.
+ * @throws DaoError
+ */
 export function replayDao(
   chain: Chain,
   init: Parameters<typeof replayStoredDao>[2],

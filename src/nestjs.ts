@@ -1,5 +1,6 @@
 /**
- * The module for NestJS: a node that starts and stops with the application, serves clients on its port, and runs decorated methods.
+ * The module for NestJS: a node that starts and stops with the application, serves clients on its
+ * port, and runs decorated methods.
  *
  * ```ts
  * @Injectable()
@@ -10,7 +11,8 @@
  *   quote(item: string) {}
  * }
  *
- * @Module({ imports: [MpregModule.forRoot({ settings: { clusterId: 'shop' } })], providers: [Prices] })
+ * @Module({ imports: [MpregModule.forRoot({ settings: { clusterId: 'shop' } })],
+ *   providers: [Prices] })
  * class AppModule {}
  * ```
  */

@@ -1,5 +1,6 @@
 /**
- * Fabrics for tests: real nodes and clients in the process of the test, in virtual time over a modelled network or on the sockets of this machine.
+ * Fabrics for tests: real nodes and clients in the process of the test, in virtual time over a
+ * modelled network or on the sockets of this machine.
  *
  * @example
  * using fabric = await createTestFabric({ nodes: 3, seed: 1 })
@@ -9,11 +10,9 @@
  * fabric.partition([0], [1, 2])
  * await fabric.advance(30_000)          // thirty seconds pass at once
  *
- * @example
- * await using fabric = await createSocketFabric({ nodes: line(3), prepare: (node, index) => node.register(`at.${index}`, () => index) })
- * await fabric.agreement()
- * await fabric.node(0).call('at.2')     // 2, by way of node 1
- * await fabric.crash(1)
+ * @example await using fabric = await createSocketFabric({ nodes: line(3), prepare: (node, index)
+ *   => node.register(`at.${index}`, () => index) }) await fabric.agreement() await
+ *   fabric.node(0).call('at.2') // 2, by way of node 1 await fabric.crash(1)
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
@@ -137,7 +136,9 @@ export function createTestFabric<A extends Api = never>(
 export function createTestFabric<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, TestOptions<SettingsInput>>,
 ): Promise<TypedTestFabric<NoInfer<A>>>
-/** Builds a fabric and starts its nodes; the others dial node 0, unless a topology says otherwise. */
+/**
+ * Builds a fabric and starts its nodes; the others dial node 0, unless a topology says otherwise.
+ */
 export function createTestFabric(options: FabricOptions): Promise<TestFabric>
 export function createTestFabric(options: TestFabricOptions): Promise<TestFabric>
 export async function createTestFabric(options: TestFabricOptions): Promise<unknown> {

@@ -1,10 +1,10 @@
 /**
- * The transport of the fabric for services of your own: listen on WebSocket and TCP at once, call other endpoints, and see how they do.
+ * The transport of the fabric for services of your own: listen on WebSocket and TCP at once, call
+ * other endpoints, and see how they do.
  *
- * @example
- * const adapter = createMultiProtocolAdapter({ handler: (protocol, connection) => serve(connection) })
- * await adapter.start(['ws', 'tcp'])
- * console.log(adapter.endpoints())     // { ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
+ * @example const adapter = createMultiProtocolAdapter({ handler: (protocol, connection) =>
+ *   serve(connection) }) await adapter.start(['ws', 'tcp']) console.log(adapter.endpoints()) // {
+ *   ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
  */
 import './platform/node-version.ts'
 import { consoleLog, createRealEnv, defined, type Env, withOwnMethods } from './base/index.ts'
@@ -72,7 +72,10 @@ export type AccessOptions = Pick<
   'allowedOrigins' | 'apiKeys' | 'requireClientCertificate' | 'tokenFile' | 'tokens'
 >
 
-/** Opens a listener for each protocol and hands every accepted connection to one handler. @param deps for tests: a clock, a network or ports */
+/**
+ * Opens a listener for each protocol and hands every accepted connection to one handler.
+ * @param deps for tests: a clock, a network or ports
+ */
 export function createMultiProtocolAdapter(
   options: AdapterOptions,
   deps: Partial<AdapterDeps> = {},
@@ -80,7 +83,10 @@ export function createMultiProtocolAdapter(
   return newMultiProtocolAdapter({ ...shared(), ...defined(deps) }, options)
 }
 
-/** The same, and it also calls endpoints: with a circuit breaker and a health score for each, and answers matched to requests. */
+/**
+ * The same, and it also calls endpoints: with a circuit breaker and a health score for each, and
+ * answers matched to requests.
+ */
 export function createEnhancedAdapter(
   options: EnhancedAdapterOptions,
   deps: Partial<AdapterDeps> = {},
@@ -88,17 +94,26 @@ export function createEnhancedAdapter(
   return newEnhancedAdapter({ ...shared(), ...defined(deps) }, options)
 }
 
-/** Measures requests of any kind: start one, complete it by its id, and read latencies and success rates. */
+/**
+ * Measures requests of any kind: start one, complete it by its id, and read latencies and success
+ * rates.
+ */
 export function createCorrelationTracker(options?: CorrelationOptions): CorrelationTracker {
   return newCorrelationTracker(shared().env, options)
 }
 
-/** Tokens, API keys and web origins that a listener admits, for the option `access` of a protocol. @throws AccessSettingsError */
+/**
+ * Tokens, API keys and web origins that a listener admits, for the option `access` of a protocol.
+ * @throws AccessSettingsError
+ */
 export function createAccess(options: AccessOptions): Access {
   return withOwnMethods(newAccess(shared().env, options))
 }
 
-/** Opens a connection by `ws:`, `wss:`, `tcp:` or `tcps:` URL. Attach handlers to it at once. @throws TransportError */
+/**
+ * Opens a connection by `ws:`, `wss:`, `tcp:` or `tcps:` URL. Attach handlers to it at once.
+ * @throws TransportError
+ */
 export function dial(url: string, options?: DialOptions): Promise<Connection> {
   return shared().network.dial(url, options)
 }

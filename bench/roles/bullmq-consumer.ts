@@ -1,4 +1,7 @@
-/** Takes messages from BullMQ: a worker with the concurrency of the load. It fetches the next job with each completion. */
+/**
+ * Takes messages from BullMQ: a worker with the concurrency of the load. It fetches the next job
+ * with each completion.
+ */
 import { Worker } from 'bullmq'
 import { consumers } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'

@@ -1,4 +1,7 @@
-/** Our client, sending ever new values to a node: into its cache, or to a function that keeps nothing. */
+/**
+ * Our client, sending ever new values to a node: into its cache, or to a function that keeps
+ * nothing.
+ */
 import { setInterval } from 'node:timers/promises'
 import { connect } from '../../src/client-node.ts'
 import { roleInput, serveRole } from '../role.ts'
@@ -26,7 +29,10 @@ function call(valueBytes: number): Promise<unknown> {
 }
 
 const operations = {
-  /** As fast as the node takes them, so many at a time. @returns values a second */
+  /**
+   * As fast as the node takes them, so many at a time.
+   * @returns values a second
+   */
   async fill({
     count,
     inFlight,
@@ -44,7 +50,11 @@ const operations = {
     await Promise.all(Array.from({ length: inFlight }, fill))
     return (count / (performance.now() - startedMs)) * 1000
   },
-  /** At a steady pace. What this process missed while it had to wait itself is left out: all at once it would be another load. @returns values a second */
+  /**
+   * At a steady pace. What this process missed while it had to wait itself is left out: all at once
+   * it would be another load.
+   * @returns values a second
+   */
   async send({ isKept, perSecond, seconds, valueBytes }: CacheLoad): Promise<number> {
     const startedMs = performance.now()
     const first = number

@@ -1,4 +1,7 @@
-/** One cache in a process of its own: ours with its default policy, or lru-cache. It is full all the time. */
+/**
+ * One cache in a process of its own: ours with its default policy, or lru-cache. It is full all the
+ * time.
+ */
 import { LRUCache } from 'lru-cache'
 import { createSeededRandom, realClock } from '../../src/base/index.ts'
 import { LocalCache } from '../../src/systems/cache/engine/local-cache.ts'

@@ -16,7 +16,10 @@ const BATCH = 5_000
 const WRITER = 'ws://127.0.0.1:7100'
 
 const operations = {
-  /** Stores ten times as many values as there is room for. @returns the largest growth of the process, as a share of the limit */
+  /**
+   * Stores ten times as many values as there is room for.
+   * @returns the largest growth of the process, as a share of the limit
+   */
   fill({ limitMb, valueBytes }: CacheFilling): number {
     const { clock, ...env } = createRealEnv({ log: silentLog })
     const copies = new MemoryCopies({ ...env, clock }, limitMb * 2 ** 20)

@@ -1,4 +1,7 @@
-/** Times calls of an echo without waiting for answers, so that a stall of the node is seen by all calls that it holds up. */
+/**
+ * Times calls of an echo without waiting for answers, so that a stall of the node is seen by all
+ * calls that it holds up.
+ */
 import { setInterval } from 'node:timers/promises'
 import { connect } from '../../src/client-node.ts'
 import { roleInput, serveRole } from '../role.ts'

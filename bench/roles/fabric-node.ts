@@ -1,4 +1,7 @@
-/** Nodes of a fabric in this process: one by default, several for the benchmarks of discovery and of a quiet fabric. */
+/**
+ * Nodes of a fabric in this process: one by default, several for the benchmarks of discovery and of
+ * a quiet fabric.
+ */
 
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { createNode, type Node } from '../../src/node/index.ts'
@@ -8,7 +11,10 @@ import { roleInput, serveRole } from '../role.ts'
 export interface FabricNodeInput {
   readonly gossipInterval: number
   readonly peers: readonly string[]
-  /** Nodes the first one may dial; undefined: any. A chain of nodes is made by forbidding the shortcuts. */
+  /**
+   * Nodes the first one may dial; undefined: any. A chain of nodes is made by forbidding the
+   * shortcuts.
+   */
   readonly mayDial?: readonly string[]
   /** Functions the first node offers. */
   readonly functions: readonly string[]

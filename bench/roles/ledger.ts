@@ -1,4 +1,6 @@
-/** Chains of any length: going on with them, and checking signed ones beside their signatures alone. */
+/**
+ * Chains of any length: going on with them, and checking signed ones beside their signatures alone.
+ */
 import { createPublicKey, verify } from 'node:crypto'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import {

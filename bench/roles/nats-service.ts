@@ -1,4 +1,7 @@
-/** The service side of NATS: answers each request with what it carries. The broker itself, nats-server, is a third process. */
+/**
+ * The service side of NATS: answers each request with what it carries. The broker itself,
+ * nats-server, is a third process.
+ */
 import { connect } from '@nats-io/transport-node'
 import { roleInput, serveRole } from '../role.ts'
 

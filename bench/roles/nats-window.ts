@@ -1,4 +1,7 @@
-/** The same as node-window.ts with NATS. Subscribers use callbacks, which cost its client less than its iterators. */
+/**
+ * The same as node-window.ts with NATS. Subscribers use callbacks, which cost its client less than
+ * its iterators.
+ */
 import { connect } from '@nats-io/transport-node'
 import { DeliveryWindow } from '../delivery-window.ts'
 import type { FanOutOperations } from '../fan-out.ts'

@@ -1,4 +1,7 @@
-/** Our node, as `createNode` makes it: one WebSocket and one TCP listener, one function; monitored where the bench asks for it. */
+/**
+ * Our node, as `createNode` makes it: one WebSocket and one TCP listener, one function; monitored
+ * where the bench asks for it.
+ */
 import { createNode } from '../../src/node/index.ts'
 import { memoryOperations } from '../memory.ts'
 import { roleInput, serveRole } from '../role.ts'

@@ -1,4 +1,7 @@
-/** One publisher and its subscribers, each our client on a connection of its own, paced by the deliveries. */
+/**
+ * One publisher and its subscribers, each our client on a connection of its own, paced by the
+ * deliveries.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../src/client-node.ts'
 import { DeliveryWindow } from '../delivery-window.ts'

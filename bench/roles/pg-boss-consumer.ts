@@ -1,6 +1,6 @@
 /**
- * Takes messages from pg-boss: `fetch` for as many as are handled at a time, and one `complete` for them. Its `work` does the same, but waits half a
- * second where it finds fewer than it asked for.
+ * Takes messages from pg-boss: `fetch` for as many as are handled at a time, and one `complete` for
+ * them. Its `work` does the same, but waits half a second where it finds fewer than it asked for.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { PgBoss } from 'pg-boss'

@@ -1,6 +1,6 @@
 /**
- * Queues without a network: our node's, called from its own process, or bare SQLite doing the same insertions and deletions in transactions of 64.
- * Both have a process for themselves.
+ * Queues without a network: our node's, called from its own process, or bare SQLite doing the same
+ * insertions and deletions in transactions of 64. Both have a process for themselves.
  */
 import { DatabaseSync } from 'node:sqlite'
 import { createNode } from '../../src/node/index.ts'

@@ -1,4 +1,7 @@
-/** Our node with queues, of this checkout or another one: kept in memory, in a file, or in PostgreSQL. */
+/**
+ * Our node with queues, of this checkout or another one: kept in memory, in a file, or in
+ * PostgreSQL.
+ */
 
 import { memoryOperations } from '../memory.ts'
 import { type ConsumeInput, NODE_SETTINGS, queueFor } from '../queue-load.ts'

@@ -1,4 +1,7 @@
-/** Sends to queues of our node: a call of `client.send` for each message, or of `queue_send` where another checkout has no `send`. */
+/**
+ * Sends to queues of our node: a call of `client.send` for each message, or of `queue_send` where
+ * another checkout has no `send`.
+ */
 import { producer } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 

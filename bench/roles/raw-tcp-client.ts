@@ -1,4 +1,7 @@
-/** A bare TCP client with a four-byte length before each message: sends the request frame we would send, one write each. */
+/**
+ * A bare TCP client with a four-byte length before each message: sends the request frame we would
+ * send, one write each.
+ */
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { callbackLoad } from '../load.ts'

@@ -1,4 +1,7 @@
-/** A bare TCP server with a four-byte length before each message: answers each with a prepared frame of the size of ours, one write each. */
+/**
+ * A bare TCP server with a four-byte length before each message: answers each with a prepared frame
+ * of the size of ours, one write each.
+ */
 import { type AddressInfo, createServer } from 'node:net'
 import { frameOf, onFrames } from '../raw-tcp.ts'
 import { roleInput, serveRole } from '../role.ts'

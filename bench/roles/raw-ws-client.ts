@@ -1,4 +1,7 @@
-/** The bare `ws` library as a client: sends the request frame we would send, one `send` a message, and looks at no answer. */
+/**
+ * The bare `ws` library as a client: sends the request frame we would send, one `send` a message,
+ * and looks at no answer.
+ */
 import { once } from 'node:events'
 import { WebSocket } from 'ws'
 import { callbackLoad } from '../load.ts'

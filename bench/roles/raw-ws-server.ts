@@ -1,8 +1,10 @@
 /**
- * The bare `ws` library as a server, options at their defaults except that compression is off: the floor of what any WebSocket server in
- * Node.js costs. It looks at nothing and answers each message with a prepared frame of the size of ours, one `send` a message.
+ * The bare `ws` library as a server, options at their defaults except that compression is off: the
+ * floor of what any WebSocket server in Node.js costs. It looks at nothing and answers each message
+ * with a prepared frame of the size of ours, one `send` a message.
  *
- * As a broadcaster it sends the prepared notification to every other connection, then the acknowledgement.
+ * As a broadcaster it sends the prepared notification to every other connection, then the
+ * acknowledgement.
  */
 import type { AddressInfo } from 'node:net'
 import { WebSocketServer } from 'ws'

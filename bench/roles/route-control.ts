@@ -1,4 +1,7 @@
-/** The route control of one node: 10,000 destination clusters, each offered by four neighbours; signed and unsigned messages. */
+/**
+ * The route control of one node: 10,000 destination clusters, each offered by four neighbours;
+ * signed and unsigned messages.
+ */
 import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
 import { createRealEnv, macroTurn, silentLog } from '../../src/base/index.ts'
 // The benchmark measures the parts of the room, not only its face.
@@ -40,7 +43,10 @@ const operations = {
     return (done * 1000) / elapsedMs
   },
 
-  /** Announcements a second, each newer than what the table holds; what they cause to be told is part of it. */
+  /**
+   * Announcements a second, each newer than what the table holds; what they cause to be told is
+   * part of it.
+   */
   async applyUnsigned({ seconds }: { readonly seconds: number }): Promise<number> {
     const control = filled(DESTINATIONS)
     let elapsedMs = 0
@@ -92,7 +98,10 @@ const operations = {
     return (SIGNED * 1000) / (performance.now() - began)
   },
 
-  /** Heap held for 1,000 clusters with four routes each, MB: messages as they come from the wire, so that no text is shared. */
+  /**
+   * Heap held for 1,000 clusters with four routes each, MB: messages as they come from the wire, so
+   * that no text is shared.
+   */
   async megabytesHeld(): Promise<number> {
     fill(createControl(), 1_000)
     const before = await bytesHeld()

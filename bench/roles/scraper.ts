@@ -29,7 +29,9 @@ const operations = {
     for (let i = 0; i < scrapes; i++) await scrape()
     return null
   },
-  /** Asks for a path at a steady pace, one question after another, and says how long answers took. */
+  /**
+   * Asks for a path at a steady pace, one question after another, and says how long answers took.
+   */
   async time({
     everyMs,
     path,

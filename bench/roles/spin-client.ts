@@ -15,7 +15,9 @@ const IN_FLIGHT = 64
 const client = await connect(roleInput<{ readonly url: string }>().url)
 
 const operations = {
-  /** Calls a second, until the last answer: answers come in batches, so a fixed time would cut one. */
+  /**
+   * Calls a second, until the last answer: answers come in batches, so a fixed time would cut one.
+   */
   async throughput({ calls, us }: SpinLoad): Promise<number> {
     const startedMs = performance.now()
     let left = calls

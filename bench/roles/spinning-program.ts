@@ -1,4 +1,7 @@
-/** A program with one function that takes as much processor time as it is asked to. It runs alone, or under `mpreg run`. */
+/**
+ * A program with one function that takes as much processor time as it is asked to. It runs alone,
+ * or under `mpreg run`.
+ */
 import { createNode } from '../../src/node/index.ts'
 
 /** Between two looks at the clock, which each cost a system call: about 2 µs. */

@@ -29,7 +29,8 @@ const operations = {
   /** Heap bytes a subscription takes in the matcher, the subscriber itself not counted. */
   async bytesPerSubscription(): Promise<number> {
     const subscribers = Array.from({ length: subscriptions }, (_, id): Subscriber => ({ id }))
-    // Compiled code and lazily made tables are there after a first filling; only the second one is measured.
+    // Compiled code and lazily made tables are there after a first filling; only the second one is
+    // measured.
     fill(createMatcher(), subscribers)
     const before = await bytesHeld()
     const matcher = createMatcher()

@@ -1,9 +1,11 @@
 /**
- * A chat that shows who is in the room. The page and its live updates share one port, and the server has no code for messages or members.
+ * A chat that shows who is in the room. The page and its live updates share one port, and the
+ * server has no code for messages or members.
  *
  *     node examples/chat/server.ts [PORT]     then open the printed address in two tabs
  *
- * In a project with the package, import from 'mpreg', and bundle page.js with the bundler that you have.
+ * In a project with the package, import from 'mpreg', and bundle page.js with the bundler that you
+ * have.
  */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -26,7 +28,8 @@ const server = createServer((request, response) => {
   else response.writeHead(200, { 'content-type': `${file.type}; charset=utf-8` }).end(file.body)
 })
 
-// Every visitor can read the token of the pages, so it may only use the rooms. The right to subscribe includes their presence.
+// Every visitor can read the token of the pages, so it may only use the rooms. The right to
+// subscribe includes their presence.
 const node = await createNode({
   port: 0,
   monitoringEnabled: false,

@@ -47,7 +47,10 @@ export function restock(): void {
   db.prepare('UPDATE items SET stock = ?').run(FULL_STOCK)
 }
 
-/** After a crash, a queue can deliver a message again. The repeat is counted, and makes no second invoice. */
+/**
+ * After a crash, a queue can deliver a message again. The repeat is counted, and makes no second
+ * invoice.
+ */
 export function addInvoice({ cents, id }: Order, attempt: number): void {
   db.prepare(`
     INSERT INTO invoices (order_id, cents, attempt) VALUES (?, ?, ?)

@@ -1,4 +1,7 @@
-/** What the processes of the shop offer each other. The compiler checks each call, event and message against it. */
+/**
+ * What the processes of the shop offer each other. The compiler checks each call, event and message
+ * against it.
+ */
 
 export interface Quote {
   readonly item: string

@@ -1,5 +1,6 @@
 /**
- * A shop of three processes: calls between them, jobs with retries, cached prices, a nightly job, a leader, and a live page. start.sh runs one.
+ * A shop of three processes: calls between them, jobs with retries, cached prices, a nightly job, a
+ * leader, and a live page. start.sh runs one.
  *
  * In a project with the package, import from 'mpreg' and 'mpreg/fastify'.
  */
@@ -32,7 +33,8 @@ if (SHOP_ROLES.includes('stock')) node.register('stock.reserve', database.reserv
 const app = fastify()
 await app.register(fastifyMpreg, { node, dashboard: '/admin' })
 
-// Each process has a queue of this name on its own disk, so orders go on while another one restarts.
+// Each process has a queue of this name on its own disk, so orders go on while another one
+// restarts.
 node.queues.create('invoices', { maxRetries: 2, retryBackoffSeconds: 1 })
 node.consume(
   'invoices',
@@ -45,7 +47,8 @@ node.consume(
   { concurrency: 8 },
 )
 
-// All processes have the schedule. As members of one coordination group, they send each message once.
+// All processes have the schedule. As members of one coordination group, they send each message
+// once.
 node.queues.create('nightly')
 await node.queues.schedule('nightly', 'close', { cron: SHOP_NIGHTLY, timeZone: 'Europe/Berlin' })
 node.consume('nightly', ({ headers }) => database.closeDay(String(headers.due_at)))

@@ -1,6 +1,6 @@
 /**
- * The gate every discovery answer passes: how often a viewer may ask, and which namespaces it may see. Denied requests are put on
- * record, with the reason.
+ * The gate every discovery answer passes: how often a viewer may ask, and which namespaces it may
+ * see. Denied requests are put on record, with the reason.
  */
 import type { Clock } from '../base/index.ts'
 import { type Caller, knownIdentity } from '../rpc/index.ts'
@@ -15,7 +15,10 @@ export interface AccessOptions extends RateLimitOptions {
   readonly auditEntriesMax: number
   /** Remember also who was shown what, as many again. Default false. */
   readonly auditsGrants?: boolean
-  /** Whether changes take an admin's token, whoever asks. Tenants and other clusters always need it: the rules are there to bind them. */
+  /**
+   * Whether changes take an admin's token, whoever asks. Tenants and other clusters always need it:
+   * the rules are there to bind them.
+   */
   readonly adminRequired: boolean
   /** The own cluster. */
   readonly clusterId?: string
@@ -24,7 +27,10 @@ export interface AccessOptions extends RateLimitOptions {
 export interface AccessDeps {
   readonly clock: Clock
   readonly policy: NamespacePolicy
-  /** Called for every denial, so that the node can record it. @param remote address it was asked from */
+  /**
+   * Called for every denial, so that the node can record it.
+   * @param remote address it was asked from
+   */
   onDenied(entry: AccessAuditEntry, remote: string): void
 }
 
@@ -53,7 +59,11 @@ export class Access {
     )
   }
 
-  /** Counts a call. @param namespace asked for; empty: none. @throws RpcError 429 when the viewer asks too often */
+  /**
+   * Counts a call.
+   * @param namespace asked for; empty: none.
+   * @throws RpcError 429 when the viewer asks too often
+   */
   admit(command: string, viewer: Viewer, namespace: string, asker: Asker): void {
     const label = viewerLabel(viewer)
     const waitMs = this.#limit.take(JSON.stringify([label, command, namespace]))
@@ -78,7 +88,10 @@ export class Access {
     return decision
   }
 
-  /** For commands that change something. @throws RpcError 403 if the admin's token is required and missing */
+  /**
+   * For commands that change something.
+   * @throws RpcError 403 if the admin's token is required and missing
+   */
   admitChange(command: string, viewer: Viewer, asker: Asker & Pick<Caller, 'isAdmin'>): void {
     const isBound =
       viewer.tenantId !== null || viewer.clusterId !== (this.#options.clusterId ?? viewer.clusterId)

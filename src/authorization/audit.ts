@@ -1,4 +1,7 @@
-/** What happened around discovery, newest last, as far as there is room: what is older falls out at the other end. */
+/**
+ * What happened around discovery, newest last, as far as there is room: what is older falls out at
+ * the other end.
+ */
 export type AuditTrail<Entry> = ReturnType<typeof createAuditTrail<Entry>>
 
 /** @param max entries kept; 0: none */

@@ -52,7 +52,10 @@ function isOpenTopic(pattern: string): boolean {
   return pattern.startsWith(DISCOVERY_PREFIX)
 }
 
-/** Names a function goes by. All of them must be allowed: a name in the open is no way into a namespace that is not. */
+/**
+ * Names a function goes by. All of them must be allowed: a name in the open is no way into a
+ * namespace that is not.
+ */
 export function namesOfFunction(name: string, namespace: string): readonly string[] {
   return namespace === '' || name.startsWith(`${namespace}.`) ? [name] : [name, namespace]
 }
@@ -112,7 +115,10 @@ export function viewerDenial(
   return denialOf(policy, names, (name) => policy.viewer(name, viewer))
 }
 
-/** Why summaries of a function may not leave its cluster for a scope; undefined when they may. @param now Unix seconds */
+/**
+ * Why summaries of a function may not leave its cluster for a scope; undefined when they may.
+ * @param now Unix seconds
+ */
 export function exportDenial(
   policy: NamespacePolicy,
   entry: FunctionEntry,

@@ -1,7 +1,8 @@
 /**
- * authorization: who may see what of the fabric. The namespace policy decides, viewers say on whose behalf somebody asks, and the access gate
- * counts questions and records denials. Hiding is no lock: whoever knows the name of a function or queue can use it. Start at visibility.ts,
- * then policy.ts.
+ * authorization: who may see what of the fabric. The namespace policy decides, viewers say on whose
+ * behalf somebody asks, and the access gate counts questions and records denials. Hiding is no
+ * lock: whoever knows the name of a function or queue can use it. Start at visibility.ts, then
+ * policy.ts.
  */
 export { Access, type AccessOptions } from './access.ts'
 export { createAuditTrail } from './audit.ts'

@@ -1,8 +1,10 @@
 /**
- * The namespace policy: who may announce entries in a namespace, who may see them, and who may export summaries of them.
+ * The namespace policy: who may announce entries in a namespace, who may see them, and who may
+ * export summaries of them.
  *
- * Of all rules that cover a name the longest decides. Lists of clusters and tenants take `*` for any characters ({@link nameSet}). A decision is
- * data, with its reason; the caller acts on it. The policy hides, it does not lock: a hidden function can still be called by name.
+ * Of all rules that cover a name the longest decides. Lists of clusters and tenants take `*` for
+ * any characters ({@link nameSet}). A decision is data, with its reason; the caller acts on it. The
+ * policy hides, it does not lock: a hidden function can still be called by name.
  */
 import {
   hasWildcard,
@@ -98,7 +100,10 @@ export class NamespacePolicy {
     })
   }
 
-  /** May a cluster export summaries of this namespace, to a scope, now? @param nowSeconds Unix seconds */
+  /**
+   * May a cluster export summaries of this namespace, to a scope, now?
+   * @param nowSeconds Unix seconds
+   */
   summaryExport(
     namespace: string,
     exporterCluster: string,
@@ -112,7 +117,10 @@ export class NamespacePolicy {
     })
   }
 
-  /** Puts other settings in force. @throws PolicyRulesError, and nothing changes */
+  /**
+   * Puts other settings in force.
+   * @throws PolicyRulesError, and nothing changes
+   */
   apply(settings: PolicySettings): void {
     const problems = ruleProblems(settings.rules)
     if (problems.length > 0) throw new PolicyRulesError(problems)
@@ -203,7 +211,10 @@ function activeWindow(
   return active
 }
 
-/** The namespace a rule is for. A rule covers all below it, so `bank.*` is `bank`, and `*` is whatever no other rule covers. */
+/**
+ * The namespace a rule is for. A rule covers all below it, so `bank.*` is `bank`, and `*` is
+ * whatever no other rule covers.
+ */
 function coveredBy(namespace: string): string {
   return namespace.replace(/(?:^|\.)[*#]$/, '')
 }
@@ -215,7 +226,10 @@ export function tooManyRules(count: number): string {
   return `rules are ${count}, more than ${RULES_MAX}`
 }
 
-/** What is wrong with rules, in the words of the protocol; empty when they can be used. @param rules undefined: one that can not be read */
+/**
+ * What is wrong with rules, in the words of the protocol; empty when they can be used.
+ * @param rules undefined: one that can not be read
+ */
 export function ruleProblems(rules: readonly (NamespaceRule | undefined)[]): string[] {
   if (rules.length > RULES_MAX) return [tooManyRules(rules.length)]
   const problems: string[] = []

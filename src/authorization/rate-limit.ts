@@ -1,6 +1,7 @@
 /**
- * How often each viewer may ask: a sliding window log for every key (viewer, command, namespace). Only calls that were let through count,
- * so that a client that keeps asking is let through again as soon as the oldest of them leaves the window.
+ * How often each viewer may ask: a sliding window log for every key (viewer, command, namespace).
+ * Only calls that were let through count, so that a client that keeps asking is let through again
+ * as soon as the oldest of them leaves the window.
  */
 import type { Clock } from '../base/index.ts'
 
@@ -19,7 +20,9 @@ export function createRateLimit(
   { callsMax, keysMax, windowSeconds }: RateLimitOptions,
 ) {
   const windowMs = windowSeconds * 1000
-  /** When calls were let through, oldest first. The keys are in the order of their last such call. */
+  /**
+   * When calls were let through, oldest first. The keys are in the order of their last such call.
+   */
   const calls = new Map<string, number[]>()
   let evictedEarly = 0
 
@@ -34,7 +37,10 @@ export function createRateLimit(
   }
 
   return {
-    /** Counts a call. Undefined when it is let through; otherwise the milliseconds until one will be. */
+    /**
+     * Counts a call. Undefined when it is let through; otherwise the milliseconds until one will
+     * be.
+     */
     take(key: string) {
       if (callsMax <= 0 || windowMs <= 0) return undefined
       const nowMs = clock.monotonic()
@@ -51,7 +57,10 @@ export function createRateLimit(
       calls.set(key, times)
       return undefined
     },
-    /** Keys forgotten while calls of theirs were in the window: above 0, `keysMax` is too small for the traffic. */
+    /**
+     * Keys forgotten while calls of theirs were in the window: above 0, `keysMax` is too small for
+     * the traffic.
+     */
     get evictedEarly() {
       return evictedEarly
     },

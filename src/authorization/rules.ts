@@ -1,6 +1,7 @@
 /**
- * Reads namespace rules from a request or the settings, and reports what is wrong with them. A slip of the pen must not open what
- * it was meant to close: what is not understood is a problem, never left out.
+ * Reads namespace rules from a request or the settings, and reports what is wrong with them. A slip
+ * of the pen must not open what it was meant to close: what is not understood is a problem, never
+ * left out.
  */
 import { isObject } from '../base/index.ts'
 import { nearestName } from '../telemetry/index.ts'

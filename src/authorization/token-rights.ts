@@ -1,6 +1,7 @@
 /**
- * What the holders of tokens may do: the rules of `token_rights`. A function is named by itself. What clients ask for without one maps to the same table
- * here: frames of systems to calls, publications and subscriptions to topics.
+ * What the holders of tokens may do: the rules of `token_rights`. A function is named by itself.
+ * What clients ask for without one maps to the same table here: frames of systems to calls,
+ * publications and subscriptions to topics.
  */
 import { copiedText, coversPattern, type NameSet, nameSet, TopicTrie } from '../base/index.ts'
 import { type Caller, forbidden, knownIdentity, unprovedCluster } from '../rpc/index.ts'
@@ -47,25 +48,37 @@ export class TokenRights {
       throw refusal(caller, `call '${fun}'`, 'call')
   }
 
-  /** Checked where the caller is connected. @throws RpcError 403 */
+  /**
+   * Checked where the caller is connected.
+   * @throws RpcError 403
+   */
   demandPublish(caller: Caller, topic: string): void {
     const rights = this.#own(caller)
     if (rights !== undefined && !rights.mayPublish(topic))
       throw refusal(caller, `publish on ${topic}`, 'publish')
   }
 
-  /** Checked where the caller is connected. @throws RpcError 403 */
+  /**
+   * Checked where the caller is connected.
+   * @throws RpcError 403
+   */
   demandSubscribe(caller: Caller, patterns: Subscription['patterns']): void {
     const rights = this.#own(caller)
     if (rights !== undefined) demandRead(caller, [rights], patterns)
   }
 
-  /** For topics that feed a queue, whose readers get them. Its node may not know the caller. @throws RpcError 403 */
+  /**
+   * For topics that feed a queue, whose readers get them. Its node may not know the caller.
+   * @throws RpcError 403
+   */
   demandRoute(caller: Caller, pattern: string): void {
     demandRead(caller, this.#limited(caller) ?? [], [{ pattern, exact: false }])
   }
 
-  /** For a frame of a system, which has no function. @throws RpcError 403 */
+  /**
+   * For a frame of a system, which has no function.
+   * @throws RpcError 403
+   */
   demandFrame(caller: Caller, frame: Frame): void {
     if (this.#own(caller) === undefined) return
     for (const fun of functionsFor(frame)) this.demandCall(caller, fun)
@@ -76,7 +89,10 @@ export class TokenRights {
     return name === null ? undefined : this.#byName.get(name)
   }
 
-  /** All that must allow it. Nobody knows which token an unproved caller has shown, so it may do what all of them may. */
+  /**
+   * All that must allow it. Nobody knows which token an unproved caller has shown, so it may do
+   * what all of them may.
+   */
   #limited(caller: Caller): readonly CallerRights[] | undefined {
     const cluster = unprovedCluster(caller)
     if (cluster === undefined) {

@@ -1,8 +1,9 @@
 /**
  * On whose behalf discovery is asked: a cluster, and maybe a tenant of it.
  *
- * The cluster is the one the request is bound to; what a request says of it does not count. A tenant is bound to a connection by a
- * credential; only where that is missing, and the operator allows it, may a request name one.
+ * The cluster is the one the request is bound to; what a request says of it does not count. A
+ * tenant is bound to a connection by a credential; only where that is missing, and the operator
+ * allows it, may a request name one.
  */
 import type { Caller } from '../rpc/index.ts'
 import type { Settings } from '../settings/index.ts'
@@ -18,7 +19,9 @@ export interface TenantOptions {
   readonly enabled: boolean
   readonly allowRequestOverride: boolean
   readonly defaultId: string | null
-  /** Header a trusted proxy sets, in lower case; consulted only while no credentials are configured. */
+  /**
+   * Header a trusted proxy sets, in lower case; consulted only while no credentials are configured.
+   */
   readonly header: string | null
   readonly credentials: Settings['discoveryTenantCredentials']
   readonly adminToken: string | null
@@ -35,7 +38,8 @@ export class Viewers {
   }
 
   /**
-   * Who is behind a connection: a tenant, and whether it showed the token that changing discovery demands.
+   * Who is behind a connection: a tenant, and whether it showed the token that changing discovery
+   * demands.
    * @param headers of the upgrade request, names in lower case
    */
   identify(headers: Readonly<Record<string, string>>) {
@@ -49,7 +53,10 @@ export class Viewers {
     return { tenantId: this.#tenantOf(shown, headers), isAdmin }
   }
 
-  /** The viewer of a request. @throws QueryError for the name of a tenant that is too long */
+  /**
+   * The viewer of a request.
+   * @throws QueryError for the name of a tenant that is too long
+   */
   of(
     { viewerCluster, viewerTenant }: Pick<Caller, 'viewerCluster' | 'viewerTenant'>,
     request: QueryFields,
@@ -91,7 +98,10 @@ interface Shown {
   readonly apiKey: string | undefined
 }
 
-/** `Authorization` falls into scheme and token at the first blank; without one it is a token of the scheme `bearer`. */
+/**
+ * `Authorization` falls into scheme and token at the first blank; without one it is a token of the
+ * scheme `bearer`.
+ */
 function shownIn(headers: Readonly<Record<string, string>>): Shown {
   const authorization = headers.authorization?.trim() ?? ''
   const blank = authorization.indexOf(' ')

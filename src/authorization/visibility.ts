@@ -1,4 +1,7 @@
-/** Who may see what on one node: the policy, the viewers and the access gate of its settings, and their answers in words. */
+/**
+ * Who may see what on one node: the policy, the viewers and the access gate of its settings, and
+ * their answers in words.
+ */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../base/index.ts'
 import type { CatalogEntry, CatalogKind } from '../fabric/index.ts'
@@ -95,7 +98,9 @@ export class Visibility {
     return denied && `${denied.reason}: ${this.#ruleText(denied.namespace)}`
   }
 
-  /** Why clients of this cluster that show no tenant do not see a function; undefined when they do. */
+  /**
+   * Why clients of this cluster that show no tenant do not see a function; undefined when they do.
+   */
   whyHidden(entry: FunctionEntry): ExplainedReason | undefined {
     const denied = viewerDenial(this.policy, governedNames('functions', entry), this.viewerOf())
     if (denied === undefined) return undefined

@@ -1,12 +1,15 @@
 /**
  * Env: how clock, timers, randomness and the log reach code that must not use the platform's own.
  *
- * Everything under base/, fabric/, rpc/, pubsub/ and telemetry/ receives an `Env` and uses nothing else for the clock, timers or randomness.
- * Production passes {@link createRealEnv}; a test or simulation passes a virtual one, and the same code then runs in virtual time with every
- * decision fixed by a seed.
+ * Everything under base/, fabric/, rpc/, pubsub/ and telemetry/ receives an `Env` and uses nothing
+ * else for the clock, timers or randomness. Production passes {@link createRealEnv}; a test or
+ * simulation passes a virtual one, and the same code then runs in virtual time with every decision
+ * fixed by a seed.
  */
 
-/** Wall time is for time stamps on the wire; monotonic time is for durations. They are never mixed. */
+/**
+ * Wall time is for time stamps on the wire; monotonic time is for durations. They are never mixed.
+ */
 export interface Clock {
   /** Unix time in seconds, as a float: the unit of every timestamp on the wire. */
   wall(): number
@@ -21,13 +24,17 @@ export interface Timers {
   /** Runs `fn` once, `ms` milliseconds from now. */
   after(ms: number, fn: () => void): Cancel
   /**
-   * Runs `fn` every `ms` milliseconds until cancelled; a callback that throws does not end the series. In production, a run may come up to a second
-   * late if `ms` is half a second or longer: such callbacks share their wake-ups.
+   * Runs `fn` every `ms` milliseconds until cancelled; a callback that throws does not end the
+   * series. In production, a run may come up to a second late if `ms` is half a second or longer:
+   * such callbacks share their wake-ups.
    */
   every(ms: number, fn: () => void): Cancel
   /** How late the latest shared wake-up came, ms. Absent: no wake-ups are shared. */
   readonly wakeUpLateMs?: number
-  /** Without this, a process at rest is woken at the time of a timer that was cancelled. It costs as much as a timer. Absent: nothing is woken. */
+  /**
+   * Without this, a process at rest is woken at the time of a timer that was cancelled. It costs as
+   * much as a timer. Absent: nothing is woken.
+   */
   forgetCancelled?(): void
 }
 
@@ -42,7 +49,10 @@ export interface Random {
   sample<T>(list: readonly T[], k: number): T[]
   /** `n` random bytes; unpredictable in production, seeded in simulation. */
   bytes(n: number): Uint8Array
-  /** A ULID for the current time: 26 characters of Crockford base32, strictly increasing within one Env. */
+  /**
+   * A ULID for the current time: 26 characters of Crockford base32, strictly increasing within one
+   * Env.
+   */
   ulid(): string
 }
 
@@ -50,8 +60,8 @@ export interface Random {
 export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'SUCCESS' | 'WARNING' | 'ERROR' | 'CRITICAL'
 
 /**
- * The log of one component. A disabled debug line costs one boolean test: `if (log.debugOn) log.debug(...)`.
- * `debugOn` and `traceOn` follow changes of level and scopes at run time.
+ * The log of one component. A disabled debug line costs one boolean test: `if (log.debugOn)
+ * log.debug(...)`. `debugOn` and `traceOn` follow changes of level and scopes at run time.
  */
 export interface LogScope {
   readonly debugOn: boolean
@@ -63,7 +73,10 @@ export interface LogScope {
   warn(message: string): void
   error(message: string, cause?: unknown): void
   critical(message: string, cause?: unknown): void
-  /** The log of another component, by its operator scope (`fabric.gossip`, `core.transport.circuit_breaker`). */
+  /**
+   * The log of another component, by its operator scope (`fabric.gossip`,
+   * `core.transport.circuit_breaker`).
+   */
   scope(name: string): LogScope
 }
 

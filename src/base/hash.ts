@@ -1,6 +1,9 @@
 /** Hashes that are the same on every node: to compare and to spread, not for security. */
 
-/** Two 32-bit hashes over UTF-16 code units, mixed crosswise at the end (cyrb53 by bryc, public domain). */
+/**
+ * Two 32-bit hashes over UTF-16 code units, mixed crosswise at the end (cyrb53 by bryc, public
+ * domain).
+ */
 export function hash64(text: string): readonly [high: number, low: number] {
   let a = 0xdeadbeef
   let b = 0x41c6ce57

@@ -1,9 +1,11 @@
 /**
  * base: generic algorithms with no I/O and no knowledge of MPREG.
  *
- * Every other room builds on this one, so it imports nothing but itself and runs unchanged in a browser. Clock, randomness and log come in through
- * {@link Env}; only `real-env.ts` uses the platform's own (system clock, timers, crypto). Start reading at `env.ts`, then open the structure you
- * need: each file is one concept and begins with its guarantees, its cost and the source of its algorithm.
+ * Every other room builds on this one, so it imports nothing but itself and runs unchanged in a
+ * browser. Clock, randomness and log come in through {@link Env}; only `real-env.ts` uses the
+ * platform's own (system clock, timers, crypto). Start reading at `env.ts`, then open the structure
+ * you need: each file is one concept and begins with its guarantees, its cost and the source of its
+ * algorithm.
  */
 
 export * from './collections/articulation-points.ts'

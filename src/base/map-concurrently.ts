@@ -1,4 +1,7 @@
-/** Calls `work` for each item, at most `max` at once. Results are in the order of the items; rejects with the first failure, though other workers go on. */
+/**
+ * Calls `work` for each item, at most `max` at once. Results are in the order of the items; rejects
+ * with the first failure, though other workers go on.
+ */
 export async function mapConcurrently<T, R>(
   items: readonly T[],
   max: number,

@@ -1,6 +1,6 @@
 /**
- * Checks of the options a program passes. A variable that is not set or a misspelt name is corrected in a minute if it is rejected at once. Taken for
- * a default, it shows in production.
+ * Checks of the options a program passes. A variable that is not set or a misspelt name is
+ * corrected in a minute if it is rejected at once. Taken for a default, it shows in production.
  */
 import { describeThrown } from './thrown.ts'
 
@@ -15,7 +15,8 @@ export type OptionRules<T> = { readonly [K in keyof Required<T>]: OptionRule }
 const NAMES_MAX = 20
 
 /**
- * The first option that is unknown or not what it may be, as a sentence; undefined if all are fine. Options that are `undefined` do not count.
+ * The first option that is unknown or not what it may be, as a sentence; undefined if all are fine.
+ * Options that are `undefined` do not count.
  * @param where completes "of": what the options are for
  */
 export function optionProblem(

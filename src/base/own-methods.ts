@@ -1,6 +1,6 @@
 /**
- * Gives an object its methods as properties of its own, bound to it. Programs may then take them out, as in `const { send } = node.queues.get('mails')`.
- * Only what programs get needs this.
+ * Gives an object its methods as properties of its own, bound to it. Programs may then take them
+ * out, as in `const { send } = node.queues.get('mails')`. Only what programs get needs this.
  */
 export function withOwnMethods<T extends object>(object: T): T {
   let prototype: object = Object.getPrototypeOf(object)

@@ -1,21 +1,26 @@
 /**
  * Randomness behind one interface: turns a source of 32-bit words into a {@link Random}.
  *
- * The seeded source is sfc32 (Chris Doty-Humphrey's Small Fast Counter, part of PractRand), its state filled from the seed through
- * splitmix32: fast in JavaScript because it needs only additions and shifts, and the same on every machine. It is not for secrets.
+ * The seeded source is sfc32 (Chris Doty-Humphrey's Small Fast Counter, part of PractRand), its
+ * state filled from the seed through splitmix32: fast in JavaScript because it needs only additions
+ * and shifts, and the same on every machine. It is not for secrets.
  */
 import type { Random } from './env.ts'
 import { createUlidFactory } from './ulid.ts'
 
 /**
- * A reproducible Random: the same seed and the same `nowMs` give the same sequence for ever. Text seeds make independent streams
- * (`${seed}/node-3`). `nowMs` is Unix time in milliseconds, used by `ulid()` only.
+ * A reproducible Random: the same seed and the same `nowMs` give the same sequence for ever. Text
+ * seeds make independent streams (`${seed}/node-3`). `nowMs` is Unix time in milliseconds, used by
+ * `ulid()` only.
  */
 export function createSeededRandom(seed: number | string, nowMs: () => number): Random {
   return createRandom(sfc32(seed), nowMs)
 }
 
-/** A Random over any source of uniform unsigned 32-bit integers. `nowMs` is Unix time in milliseconds, used by `ulid()` only. */
+/**
+ * A Random over any source of uniform unsigned 32-bit integers. `nowMs` is Unix time in
+ * milliseconds, used by `ulid()` only.
+ */
 export function createRandom(next32: () => number, nowMs: () => number): Random {
   const nextUlid = createUlidFactory(next32)
 
@@ -90,7 +95,10 @@ function sfc32(seed: number | string): () => number {
   return next32
 }
 
-/** Steele, Lea, Flood: "Fast splittable pseudorandom number generators" (2014), in 32 bits with the finaliser of murmur3. */
+/**
+ * Steele, Lea, Flood: "Fast splittable pseudorandom number generators" (2014), in 32 bits with the
+ * finaliser of murmur3.
+ */
 function splitmix32(seed: number): () => number {
   let state = seed | 0
   return () => {

@@ -1,8 +1,10 @@
 /**
- * An {@link Env} of the real system: its clock, timers and entropy. The only file of this room that uses them.
+ * An {@link Env} of the real system: its clock, timers and entropy. The only file of this room that
+ * uses them.
  *
- * Uses only what Node.js and browsers share (`Date`, `performance`, `setTimeout`, `crypto.getRandomValues`). Pending timers keep a
- * Node.js process alive, as is the platform's default: the owner of a timer cancels it when it closes.
+ * Uses only what Node.js and browsers share (`Date`, `performance`, `setTimeout`,
+ * `crypto.getRandomValues`). Pending timers keep a Node.js process alive, as is the platform's
+ * default: the owner of a timer cancels it when it closes.
  */
 
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
@@ -13,21 +15,27 @@ export interface RealEnvOptions {
   /** Where log lines go; errors thrown by periodic callbacks are reported here. */
   readonly log: LogScope
   /**
-   * Binds a periodic callback to the present async context, as `AsyncLocalStorage.bind` does. The timer that such callbacks share has the context of
-   * whoever set it last: in the span of a request, all later periodic work would join its trace. Default: not bound, for pages have no such context.
+   * Binds a periodic callback to the present async context, as `AsyncLocalStorage.bind` does. The
+   * timer that such callbacks share has the context of whoever set it last: in the span of a
+   * request, all later periodic work would join its trace. Default: not bound, for pages have no
+   * such context.
    */
   readonly bind?: (run: () => void) => () => void
 }
 
-/** An Env over the system. `wall()` follows every change of the system's clock; `monotonic()` never does. */
+/**
+ * An Env over the system. `wall()` follows every change of the system's clock; `monotonic()` never
+ * does.
+ */
 export function createRealEnv(options: RealEnvOptions): Env {
   const random = createSystemRandom()
   return { clock: realClock, timers: createTimers(options, random), random, log: options.log }
 }
 
 /**
- * Resolves after every promise continuation that is ready now, and those they make ready, have run. The virtual clock awaits one
- * between two events: awaiting a mere promise tick would let continuations lag behind virtual time.
+ * Resolves after every promise continuation that is ready now, and those they make ready, have run.
+ * The virtual clock awaits one between two events: awaiting a mere promise tick would let
+ * continuations lag behind virtual time.
  */
 export function macroTurn(): Promise<void> {
   return new Promise((resolve) => {
@@ -36,7 +44,10 @@ export function macroTurn(): Promise<void> {
   })
 }
 
-/** Randomness from the platform's cryptographic generator, fetched in blocks so that one word costs a few nanoseconds. */
+/**
+ * Randomness from the platform's cryptographic generator, fetched in blocks so that one word costs
+ * a few nanoseconds.
+ */
 export function createSystemRandom(): Random {
   const block = new Uint32Array(1024)
   let used = block.length
@@ -64,7 +75,8 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1
 function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Random): Timers {
   const after = (ms: number, fn: () => void): Cancel => {
     let rest = ms
-    // The platform cuts delays to whole milliseconds: rounding up ensures that no timer fires early.
+    // The platform cuts delays to whole milliseconds: rounding up ensures that no timer fires
+    // early.
     const arm = () => setTimeout(onTimeout, Math.ceil(Math.min(rest, TIMEOUT_MS_MAX)))
     const onTimeout = (): void => {
       rest -= TIMEOUT_MS_MAX

@@ -1,10 +1,12 @@
 /**
- * A result that comes in parts: a loop over the parts, and a promise of the whole. The source learns how many parts were taken, so that it need not be
- * ahead of the loop by more than it wants.
+ * A result that comes in parts: a loop over the parts, and a promise of the whole. The source
+ * learns how many parts were taken, so that it need not be ahead of the loop by more than it wants.
  */
 export interface ResultStream<Part = unknown, Result = unknown>
   extends AsyncIterableIterator<Part, undefined> {
-  /** What the function returns. Once it is asked for, parts are dropped unless a loop reads them. */
+  /**
+   * What the function returns. Once it is asked for, parts are dropped unless a loop reads them.
+   */
   readonly result: Promise<Result>
   next(): Promise<IteratorResult<Part, undefined>>
   /** Ends the function, unless it has ended: `break` in a loop calls this. */
@@ -12,7 +14,10 @@ export interface ResultStream<Part = unknown, Result = unknown>
 }
 
 interface ResultSource {
-  /** @param count parts taken since the beginning. @param isEmpty no other part is here */
+  /**
+   * @param count parts taken since the beginning.
+   * @param isEmpty no other part is here
+   */
   taken(count: number, isEmpty: boolean): void
   /** Nobody wants more. */
   cancel(): void

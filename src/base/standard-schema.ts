@@ -1,4 +1,7 @@
-/** The members of Standard Schema and Standard JSON Schema, version 1, that this package uses (https://standardschema.dev). */
+/**
+ * The members of Standard Schema and Standard JSON Schema, version 1, that this package uses
+ * (https://standardschema.dev).
+ */
 
 /** A schema of zod, valibot, arktype or any other library that implements Standard Schema. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -32,7 +35,10 @@ export function isStandardSchema(value: unknown): value is StandardSchema {
   )
 }
 
-/** What a schema accepts, as JSON Schema 2020-12; undefined if its library offers none, or can not express this one. */
+/**
+ * What a schema accepts, as JSON Schema 2020-12; undefined if its library offers none, or can not
+ * express this one.
+ */
 export function jsonSchemaOf(schema: StandardSchema): JsonObject | undefined {
   const { jsonSchema } = schema['~standard'] as JsonSchemaSource
   try {

@@ -1,6 +1,7 @@
 /**
- * Describes a thrown value. Programs throw errors, texts, objects without a prototype, `null`, and objects whose getters throw; code that reports a
- * failure must not fail over them. Nothing here throws.
+ * Describes a thrown value. Programs throw errors, texts, objects without a prototype, `null`, and
+ * objects whose getters throw; code that reports a failure must not fail over them. Nothing here
+ * throws.
  */
 
 export interface Thrown {
@@ -9,7 +10,10 @@ export interface Thrown {
   readonly message: string
 }
 
-/** Longest part of a message that is kept, characters: enough for what people write, and small beside any limit of a frame. */
+/**
+ * Longest part of a message that is kept, characters: enough for what people write, and small
+ * beside any limit of a frame.
+ */
 const MESSAGE_MAX = 16_384
 const NO_TEXT: Thrown = { name: 'Error', message: 'a value was thrown that has no text' }
 

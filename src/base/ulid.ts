@@ -1,9 +1,10 @@
 /**
  * ULIDs: sortable 128-bit identifiers (https://github.com/ulid/spec).
  *
- * 48 bits of Unix milliseconds, then 80 random bits, written as 26 characters of Crockford base32 (10 + 16). Ids of one factory are strictly
- * increasing: within a millisecond, or when the clock steps back, the 80 bits are incremented instead of drawn anew. Where the specification would
- * fail because the 80 bits overflow, the factory uses the next millisecond.
+ * 48 bits of Unix milliseconds, then 80 random bits, written as 26 characters of Crockford base32
+ * (10 + 16). Ids of one factory are strictly increasing: within a millisecond, or when the clock
+ * steps back, the 80 bits are incremented instead of drawn anew. Where the specification would fail
+ * because the 80 bits overflow, the factory uses the next millisecond.
  */
 
 const ALPHABET = '0123456789ABCDEFGHJKMNPQRSTVWXYZ'
@@ -16,12 +17,14 @@ const PAIRS: readonly string[] = Array.from(
 const TEXT = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i
 
 /**
- * A source of strictly increasing ULIDs. `next32` yields uniform unsigned 32-bit integers (three are used per new millisecond); the
- * returned function takes Unix time in milliseconds (a fraction is cut off) and throws a RangeError outside [0, 2^48).
+ * A source of strictly increasing ULIDs. `next32` yields uniform unsigned 32-bit integers (three
+ * are used per new millisecond); the returned function takes Unix time in milliseconds (a fraction
+ * is cut off) and throws a RangeError outside [0, 2^48).
  */
 export function createUlidFactory(next32: () => number): (nowMs: number) => string {
   let lastMs = -1
-  // The 80 random bits as eight digits of base 1024, most significant first. All but the last two characters of the id are kept ready.
+  // The 80 random bits as eight digits of base 1024, most significant first. All but the last two
+  // characters of the id are kept ready.
   const digits = new Uint16Array(8)
   let last = 0
   let prefix = ''
@@ -68,7 +71,10 @@ export function createUlidFactory(next32: () => number): (nowMs: number) => stri
   }
 }
 
-/** The first ten characters of every ULID of that millisecond. Throws a RangeError outside [0, 2^48). */
+/**
+ * The first ten characters of every ULID of that millisecond. Throws a RangeError outside [0,
+ * 2^48).
+ */
 export function encodeUlidTime(ms: number): string {
   if (!(ms >= 0 && ms <= TIME_MS_MAX)) throw timeError(ms)
   const high = Math.floor(ms / 2 ** 30)
@@ -86,7 +92,9 @@ export function decodeUlidTime(ulid: string): number {
   return ms
 }
 
-/** Whether `text` is a ULID: 26 characters of Crockford base32 in either case, time within 48 bits. */
+/**
+ * Whether `text` is a ULID: 26 characters of Crockford base32 in either case, time within 48 bits.
+ */
 export function isUlid(text: string): boolean {
   return TEXT.test(text)
 }

@@ -1,8 +1,9 @@
 /**
  * Vector clocks (Fidge 1988, Mattern 1989): which of two states may have seen the other.
  *
- * A clock is an immutable plain object from node id to a counter, exactly as it is sent; an absent node counts as 0. Two results are odd, and kept
- * because all nodes of a cluster must agree: `{}` is *before* `{a: 0}`, and `{a: 0, b: 1}` is *concurrent* with `{b: 1}`: an explicit zero is not
+ * A clock is an immutable plain object from node id to a counter, exactly as it is sent; an absent
+ * node counts as 0. Two results are odd, and kept because all nodes of a cluster must agree: `{}`
+ * is *before* `{a: 0}`, and `{a: 0, b: 1}` is *concurrent* with `{b: 1}`: an explicit zero is not
  * the same as an absent entry. No function here adds a zero that was not given to it.
  */
 
@@ -19,8 +20,8 @@ export class InvalidVectorClockError extends Error {
 export const emptyClock: VectorClock = Object.freeze({})
 
 /**
- * A clock from `[node id, counter]` pairs or a plain object. Throws {@link InvalidVectorClockError} for an empty or repeated id and for a
- * counter that is not a non-negative integer.
+ * A clock from `[node id, counter]` pairs or a plain object. Throws {@link InvalidVectorClockError}
+ * for an empty or repeated id and for a counter that is not a non-negative integer.
  */
 export function vectorClock(
   entries: Iterable<readonly [string, number]> | Readonly<Record<string, number>>,
@@ -52,7 +53,10 @@ export function compareClocks(a: VectorClock, b: VectorClock): CausalOrder {
   return 'concurrent'
 }
 
-/** Whether every counter of `a` is at most that of `b` and one is smaller; the empty clock is before every other, even before zeros. */
+/**
+ * Whether every counter of `a` is at most that of `b` and one is smaller; the empty clock is before
+ * every other, even before zeros.
+ */
 export function happensBefore(a: VectorClock, b: VectorClock): boolean {
   if (isEmpty(b)) return false
   if (isEmpty(a)) return true
@@ -70,7 +74,10 @@ export function happensBefore(a: VectorClock, b: VectorClock): boolean {
   return false
 }
 
-/** The greatest counter of each node; entries of either side stay, zeros included. Returns `a` itself when `b` adds nothing to it. */
+/**
+ * The greatest counter of each node; entries of either side stay, zeros included. Returns `a`
+ * itself when `b` adds nothing to it.
+ */
 export function mergeClocks(a: VectorClock, b: VectorClock): VectorClock {
   let merged: Record<string, number> | undefined
   for (const id in b) {
@@ -82,7 +89,9 @@ export function mergeClocks(a: VectorClock, b: VectorClock): VectorClock {
   return merged ?? a
 }
 
-/** `clock` with one more event of node `id`. Throws {@link InvalidVectorClockError} for an empty id. */
+/**
+ * `clock` with one more event of node `id`. Throws {@link InvalidVectorClockError} for an empty id.
+ */
 export function incrementClock(clock: VectorClock, id: string): VectorClock {
   if (id === '') throw new InvalidVectorClockError('Node ID cannot be empty')
   return { ...clock, [id]: getTimestamp(clock, id) + 1 }

@@ -1,14 +1,15 @@
 /**
  * Versions of functions, and the constraints callers put on them.
  *
- * A version is `[v]MAJOR[.MINOR[.PATCH]]`: numbers only, missing parts are 0, no pre-release and no build part. A constraint is a list
- * of bounds separated by commas, all of which must hold:
+ * A version is `[v]MAJOR[.MINOR[.PATCH]]`: numbers only, missing parts are 0, no pre-release and no
+ * build part. A constraint is a list of bounds separated by commas, all of which must hold:
  *
  *     version >= 3.0, version < 4        3.0.0 and 3.9.9, not 4.0.0
  *     v1.2   =1.2   == 1.2.0             exactly 1.2.0
  *     ''   ()                            every version
  *
- * This is a smaller language than npm's ranges on purpose (no `~`, `^`, `x`, `||`): every node of a cluster must read it alike.
+ * This is a smaller language than npm's ranges on purpose (no `~`, `^`, `x`, `||`): every node of a
+ * cluster must read it alike.
  */
 
 import { printable } from './text/printable.ts'
@@ -72,8 +73,9 @@ export function compareVersions(a: Version, b: Version): number {
 const VERSION = /^v?([0-9]+)(?:\.([0-9]+)(?:\.([0-9]+))?)?$/
 
 /**
- * Reads `[v]MAJOR[.MINOR[.PATCH]]`; surrounding whitespace and leading zeros are ignored. Throws {@link InvalidVersionError}, also for
- * numbers beyond 2^53 - 1, which could not be compared exactly.
+ * Reads `[v]MAJOR[.MINOR[.PATCH]]`; surrounding whitespace and leading zeros are ignored. Throws
+ * {@link InvalidVersionError}, also for numbers beyond 2^53 - 1, which could not be compared
+ * exactly.
  */
 export function parseVersion(text: string): Version {
   const match = VERSION.exec(text.trim())
@@ -98,14 +100,18 @@ export function formatVersion(version: Version): string {
   return `${version.major}.${version.minor}.${version.patch}`
 }
 
-/** Constraints come with every request and are few: remember the latest ones, but no long texts, which only an attacker sends. */
+/**
+ * Constraints come with every request and are few: remember the latest ones, but no long texts,
+ * which only an attacker sends.
+ */
 const CACHED_MAX = 1024
 const CACHED_LENGTH_MAX = 128
 const parsed = new Map<string, VersionConstraint>()
 
 /**
- * Reads a constraint. Throws {@link InvalidVersionError} for what is not a version, {@link VersionConflictError} for bounds that
- * contradict the tightening rule: a repeated bound may only stay or tighten. Contradictory bounds (`<1,>2`) are legal and match nothing.
+ * Reads a constraint. Throws {@link InvalidVersionError} for what is not a version,
+ * {@link VersionConflictError} for bounds that contradict the tightening rule: a repeated bound may
+ * only stay or tighten. Contradictory bounds (`<1,>2`) are legal and match nothing.
  */
 export function parseConstraint(text: string): VersionConstraint {
   const known = parsed.get(text)

@@ -1,4 +1,7 @@
-/** `mpreg act`: whatever can be done to nodes, queues and other things, as the node that is asked lists it. */
+/**
+ * `mpreg act`: whatever can be done to nodes, queues and other things, as the node that is asked
+ * lists it.
+ */
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
 import { memberAt } from '../base/index.ts'
@@ -79,7 +82,11 @@ interface Unoffered {
   readonly action: string
 }
 
-/** Lets the node refuse what it does not offer, since it keeps a record of that. Returns where there is no such action. @throws CommandFailure */
+/**
+ * Lets the node refuse what it does not offer, since it keeps a record of that. Returns where there
+ * is no such action.
+ * @throws CommandFailure
+ */
 export async function refusedByNode(
   client: MonitorClient,
   { action, name, subject }: Unoffered,
@@ -171,7 +178,10 @@ interface OrderOptions {
   readonly force?: boolean | undefined
 }
 
-/** Asks the node what would be done. @throws AnswerFailure with the reason why it can not be */
+/**
+ * Asks the node what would be done.
+ * @throws AnswerFailure with the reason why it can not be
+ */
 export async function plannedOrder(
   client: MonitorClient,
   offered: Offered,
@@ -186,7 +196,10 @@ export async function plannedOrder(
   return { path, body, summary, confirm: textAt(planned.body, 'confirm') }
 }
 
-/** @param key done before with the same key, it is not done again. @throws AnswerFailure */
+/**
+ * @param key done before with the same key, it is not done again.
+ * @throws AnswerFailure
+ */
 export async function carryOut(
   client: MonitorClient,
   { body, confirm, path }: PlannedOrder,

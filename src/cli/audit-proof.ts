@@ -1,4 +1,7 @@
-/** Proofs for one record of the audit: it was there when the ledger sealed its hour. The other records need not be shown. */
+/**
+ * Proofs for one record of the audit: it was there when the ledger sealed its hour. The other
+ * records need not be shown.
+ */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { MerkleProof } from '../base/index.ts'
@@ -48,7 +51,10 @@ interface Sealing {
 
 const LEDGER = 'ledger.sqlite'
 
-/** @param directory with the records; the ledger is beside it. @throws CommandFailure when there is no such record, or no proof */
+/**
+ * @param directory with the records; the ledger is beside it.
+ * @throws CommandFailure when there is no such record, or no proof
+ */
 export async function proofFor(directory: string, wanted: string): Promise<AuditProof> {
   const all = await readRecords(directory)
   const found = all.find(({ record: { id, no } }) => id === wanted || `${no}` === wanted)
@@ -74,7 +80,10 @@ export async function proofFor(directory: string, wanted: string): Promise<Audit
   return { record: found.line, proof: recordProof(hour, no), block: JSON.parse(blockJson(block)) }
 }
 
-/** @param given the proof, as somebody has sent it. @throws CommandFailure naming what does not hold */
+/**
+ * @param given the proof, as somebody has sent it.
+ * @throws CommandFailure naming what does not hold
+ */
 export function checkedProof(given: unknown): CheckedProof {
   const { block: sealing, proof, record: line } = (given ?? {}) as Partial<AuditProof>
   const record = recordOfLine(String(line))
@@ -131,7 +140,10 @@ async function sealingBlockIn(path: string, no: number): Promise<Sealing | undef
   }
 }
 
-/** What a node has sealed: others can put on record what looks like it, but not in the name of the node that makes the block. */
+/**
+ * What a node has sealed: others can put on record what looks like it, but not in the name of the
+ * node that makes the block.
+ */
 function sealOfNode({ miner, transactions: [transaction] }: Block): RecordSeal | undefined {
   if (transaction?.sender !== miner) return undefined
   try {

@@ -1,4 +1,7 @@
-/** `mpreg audit`: who changed what in a cluster, and whether the records of it are those that were written. */
+/**
+ * `mpreg audit`: who changed what in a cluster, and whether the records of it are those that were
+ * written.
+ */
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -114,7 +117,10 @@ export function declareAuditCommands(audit: Command): void {
     .action(verify)
 }
 
-/** A line for each change of the last seconds, and then for each new one. @param signal ends it */
+/**
+ * A line for each change of the last seconds, and then for each new one.
+ * @param signal ends it
+ */
 export async function* changeLines(
   client: MonitorClient,
   { count, last, signal }: { count: number; last: number; signal?: AbortSignal },

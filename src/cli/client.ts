@@ -205,7 +205,10 @@ export function timeoutOption(): Option {
     .default(TIMEOUT_SECONDS)
 }
 
-/** For commands that wait: they go on when the node restarts or, with several URLs, when another one takes over. */
+/**
+ * For commands that wait: they go on when the node restarts or, with several URLs, when another one
+ * takes over.
+ */
 export const LASTING = { isLasting: true } as const
 
 /** @throws UsageError without a usable URL; CommandFailure for an error the node answered with */
@@ -233,7 +236,8 @@ export async function withClient(
     )
   const connecting =
     isLasting && urls.length > 1
-      ? // Commands that wait use only what both kinds of client have. If no node answers, the attempts one by one say why.
+      ? // Commands that wait use only what both kinds of client have.
+        // If no node answers, the attempts one by one say why.
         connectCluster({ seeds: urls, preferredUrls: urls, ...credentials }).then(
           (cluster) => cluster as unknown as Client,
           connectToFirst,
@@ -280,14 +284,20 @@ export function callOptions(flags: CallFlags): CallOptions {
   }
 }
 
-/** An argument as the JSON value that is sent; numbers keep their text. @throws UsageError for JSON with a duplicate key */
+/**
+ * An argument as the JSON value that is sent; numbers keep their text.
+ * @throws UsageError for JSON with a duplicate key
+ */
 export function value(word: string): RawJson {
   const { complaint, text } = argumentOf(word)
   if (complaint !== undefined) remark('⚠️', `Sent as text, as it is not JSON: ${complaint}`)
   return new RawJson(text)
 }
 
-/** `name=value` arguments as an object. @throws UsageError for a duplicate name */
+/**
+ * `name=value` arguments as an object.
+ * @throws UsageError for a duplicate name
+ */
 export function pairs(words: readonly string[] | undefined): Record<string, RawJson> | undefined {
   if (words === undefined) return undefined
   const entries = new Map<string, RawJson>()

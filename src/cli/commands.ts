@@ -1,6 +1,7 @@
 /**
- * The commands and groups of commands directly under `mpreg`. A file of its own declares each of them. It is loaded only when the command
- * line names the command, so one command does not load the others.
+ * The commands and groups of commands directly under `mpreg`. A file of its own declares each of
+ * them. It is loaded only when the command line names the command, so one command does not load the
+ * others.
  */
 import type { Command } from 'commander'
 import { debugTools } from '../debug/tools.ts'
@@ -10,7 +11,10 @@ import type { TourChapter } from './tour/chapter.ts'
 export interface TopCommand {
   readonly name: string
   readonly summary: string
-  /** One of each sub-command, shown by its `--help`; '' is the command itself. A test runs them in this order, each may use what earlier ones have created. */
+  /**
+   * One of each sub-command, shown by its `--help`; '' is the command itself. A test runs them in
+   * this order, each may use what earlier ones have created.
+   */
   readonly examples?: Readonly<Record<string, string>>
   /** Adds options and sub-commands to `command`. */
   declare(command: Command, context: DeclareContext): Promise<void>

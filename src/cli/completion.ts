@@ -1,6 +1,6 @@
 /**
- * `mpreg completion`: prints scripts that complete commands, options and their choices in a shell. They are generated from the declared
- * commands, so they are always up to date.
+ * `mpreg completion`: prints scripts that complete commands, options and their choices in a shell.
+ * They are generated from the declared commands, so they are always up to date.
  */
 import { type Command, Option } from 'commander'
 import { UsageError } from './output/outcome.ts'
@@ -89,8 +89,9 @@ function valued(nodes: readonly CompletionNode[]): { key: string; choices: reado
 }
 
 /**
- * Shared by bash and zsh, within a loop over the words typed so far: follows them to a command. Only commands without sub-commands take
- * values, so a value is never mistaken for one. (In zsh, `path` is the search path.)
+ * Shared by bash and zsh, within a loop over the words typed so far: follows them to a command.
+ * Only commands without sub-commands take values, so a value is never mistaken for one. (In zsh,
+ * `path` is the search path.)
  */
 function step(nodes: readonly CompletionNode[]): string {
   const places = nodes.filter(({ path }) => path !== '').map(({ path }) => quoted(place(path)))

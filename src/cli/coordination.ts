@@ -1,4 +1,7 @@
-/** `mpreg lock`, `lead`, `kv` and `raft`: what nodes agree on, from the command line and for scripts. */
+/**
+ * `mpreg lock`, `lead`, `kv` and `raft`: what nodes agree on, from the command line and for
+ * scripts.
+ */
 import { hostname, userInfo } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'

@@ -1,6 +1,6 @@
 /**
- * `mpreg explain`: why a node decides as it does about functions, routes, peers, topics, and what its systems explain. Systems of a user's own are listed
- * by the node, at `GET /systems`.
+ * `mpreg explain`: why a node decides as it does about functions, routes, peers, topics, and what
+ * its systems explain. Systems of a user's own are listed by the node, at `GET /systems`.
  */
 import type { Command } from 'commander'
 import { isObject, memberAt } from '../base/index.ts'
@@ -164,7 +164,10 @@ async function showExplanation(
 type Question = Readonly<Record<string, string | undefined>>
 type Completing = (commands: readonly string[]) => Promise<NextCommand>
 
-/** What the node explains, and how the command fails after printing it. @param completing of the commands that it advises */
+/**
+ * What the node explains, and how the command fails after printing it.
+ * @param completing of the commands that it advises
+ */
 export async function explained(
   client: MonitorClient,
   { kind, question }: { readonly kind: string; readonly question: Question },
@@ -198,7 +201,10 @@ function isExplanation(value: unknown): value is Explanation {
   )
 }
 
-/** The verdict, its evidence, and commands that show more. `now` is the time of the node, in Unix seconds. */
+/**
+ * The verdict, its evidence, and commands that show more. `now` is the time of the node, in Unix
+ * seconds.
+ */
 function explanationText(
   { candidates, evidence, kind, name, next: given, reason, since, verdict }: Explanation,
   now: number,

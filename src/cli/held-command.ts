@@ -1,4 +1,7 @@
-/** The command that `mpreg lock` and `mpreg lead` run. What it has started ends with it, before somebody else can have the lock. */
+/**
+ * The command that `mpreg lock` and `mpreg lead` run. What it has started ends with it, before
+ * somebody else can have the lock.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants as system } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,7 +12,9 @@ import { ENDING_SIGNALS } from './terminal/interrupt.ts'
 
 /** Of EX_TEMPFAIL in sysexits.h: another attempt may succeed. */
 export const EXIT_LOST = 75
-/** Stopping is asked for first; what ignores that is ended before somebody else can have the lock. */
+/**
+ * Stopping is asked for first; what ignores that is ended before somebody else can have the lock.
+ */
 const KILL_AFTER_SHARE = 0.1
 /** For what a stopped command leaves behind, while the lock is held. */
 const LEFTOVERS_MS = 10_000
@@ -17,13 +22,17 @@ const LEFTOVERS_MS = 10_000
 const KILLED_MS = 1_000
 const LOOK_MS = 20
 
-/** Runs a command while the lock is held. @returns its exit code; EXIT_LOST if the lock was lost */
+/**
+ * Runs a command while the lock is held.
+ * @returns its exit code; EXIT_LOST if the lock was lost
+ */
 export async function runHeld(
   words: readonly string[],
   { signal, token }: HeldLease,
   leaseSeconds: number,
 ): Promise<number> {
-  // At a terminal the command stays in the group of this process, or it could not ask for a password there.
+  // At a terminal the command stays in the group of this process, or it could not ask for a
+  // password there.
   const table = process.stdin.isTTY ? (await import('../debug/index.ts')).processTable : undefined
   const forward = (name: NodeJS.Signals): void => command.send(name)
   const kill = (): void => command.send('SIGKILL')
@@ -61,7 +70,10 @@ function startProblem({ code, message }: NodeJS.ErrnoException, program: string)
 
 type ProcessTable = () => readonly { readonly pid: number; readonly ppid: number }[]
 
-/** A command and the processes that it has started: those of its process group or, without one, those that descend from it. */
+/**
+ * A command and the processes that it has started: those of its process group or, without one,
+ * those that descend from it.
+ */
 class HeldCommand {
   /** Its exit code, or 128 and the number of the signal that ended it, as in a shell. */
   readonly ended: Promise<number>
@@ -101,7 +113,8 @@ class HeldCommand {
 
   send(signal: NodeJS.Signals): void {
     this.#sent.add(signal)
-    // Those that were found before count even if their parent has ended since. Parents come before their children.
+    // Those that were found before count even if their parent has ended since. Parents come before
+    // their children.
     const rows = this.#table?.() ?? []
     for (const { pid, ppid } of [...rows].sort((a, b) => a.pid - b.pid))
       if (this.#targets.has(ppid)) this.#targets.add(pid)

@@ -1,4 +1,7 @@
-/** `mpreg ledger`: read a chain of records, and prove that nobody has changed it. It comes from a file, or from a node that keeps one. */
+/**
+ * `mpreg ledger`: read a chain of records, and prove that nobody has changed it. It comes from a
+ * file, or from a node that keeps one.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { counted } from '../base/index.ts'
 import { FileError, readTextFileSync } from '../files/index.ts'

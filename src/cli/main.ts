@@ -1,6 +1,7 @@
 /**
- * The `mpreg` command. Declares the command tree and turns outcomes into exit codes. Each group of commands has a file of its own, which is
- * loaded only when the command line names the group: a client command does not load the server.
+ * The `mpreg` command. Declares the command tree and turns outcomes into exit codes. Each group of
+ * commands has a file of its own, which is loaded only when the command line names the group: a
+ * client command does not load the server.
  */
 import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
@@ -55,9 +56,11 @@ for (const group of program.commands) inherit(group)
 
 abortOnInterrupt()
 process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-  // A node keeps running without its output. Its command has a listener of its own, which reports the error.
+  // A node keeps running without its output. Its command has a listener of its own, which reports
+  // the error.
   if (process.stdout.listenerCount('error') > 1) return
-  // EPIPE: the reader, such as `head`, has read enough. Any other error, such as a full disk, is reported.
+  // EPIPE: the reader, such as `head`, has read enough. Any other error, such as a full disk, is
+  // reported.
   if (code !== 'EPIPE') notice(`Error: Standard output cannot be written: ${message}`)
   process.exit(EXIT_FAILURE)
 })
@@ -102,7 +105,8 @@ async function exitCodeOf(error: unknown): Promise<number> {
   if (error instanceof CommanderError) {
     if (error.code === 'commander.version' || error.code === 'commander.helpDisplayed')
       return EXIT_OK
-    // For a group without a command, commander has printed the help. Other errors get the usage of the named command.
+    // For a group without a command, commander has printed the help. Other errors get the usage of
+    // the named command.
     if (error.code !== 'commander.help')
       usage([...linesOf(error), ...(await elsewhere(error)), ...(await adviceOn(error))])
     return EXIT_USAGE
@@ -130,14 +134,20 @@ function pathOf(command: Command): string[] {
   return path
 }
 
-/** The error, and the nearest name on a line of its own. Any other line break is part of a given argument. */
+/**
+ * The error, and the nearest name on a line of its own. Any other line break is part of a given
+ * argument.
+ */
 function linesOf({ message }: CommanderError): string[] {
   const text = capitalised(message.replace(/^error: /, ''))
   const at = text.lastIndexOf('\n(Did you mean')
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)]
 }
 
-/** A command that stands one level lower than it was looked for: `mpreg client call`, for `mpreg call`. */
+/**
+ * A command that stands one level lower than it was looked for: `mpreg client call`, for `mpreg
+ * call`.
+ */
 async function elsewhere({ code, message }: CommanderError): Promise<readonly string[]> {
   const [, word] = /unknown command '(.*)'$/.exec(message) ?? []
   if (code !== 'commander.unknownCommand' || word === undefined) return []

@@ -62,7 +62,10 @@ export function declareJobs(queue: Command): void {
     )
 }
 
-/** Rows for `mpreg queue info`. @param info the answer of `queue_info` */
+/**
+ * Rows for `mpreg queue info`.
+ * @param info the answer of `queue_info`
+ */
 export function blockedJobs(info: unknown): object[] {
   return listAt(memberAt(info, 'jobs'), 'waits').map((job) => ({
     job_id: textAt(job, 'job_id'),
@@ -103,7 +106,10 @@ async function showJob(client: Client, name: string, id: string, waits = false):
   if (failure !== undefined) throw new CommandFailure(failure)
 }
 
-/** Waits for the end of a job. @returns undefined: it has completed */
+/**
+ * Waits for the end of a job.
+ * @returns undefined: it has completed
+ */
 async function failureOf(client: Client, name: string, id: string): Promise<string | undefined> {
   try {
     await client.job(name, id).result()

@@ -435,7 +435,10 @@ interface Received {
   readonly attempt: number
 }
 
-/** Resolves when the text is written. If the reader of standard output has ended, the program ends instead. */
+/**
+ * Resolves when the text is written. If the reader of standard output has ended, the program ends
+ * instead.
+ */
 function written(text: string): Promise<void> {
   return new Promise((resolve, reject) =>
     process.stdout.write(text, (error) => (error ? reject(error) : resolve())),
@@ -460,7 +463,10 @@ async function acknowledge(
     )
 }
 
-/** Goes on waiting when a node restarts. A message that was on its way then comes back after its visibility timeout. */
+/**
+ * Goes on waiting when a node restarts. A message that was on its way then comes back after its
+ * visibility timeout.
+ */
 async function receive(
   client: Client,
   kwargs: { readonly wait_seconds: number } & Readonly<Record<string, unknown>>,
@@ -479,7 +485,10 @@ async function receive(
   }
 }
 
-/** Asks the node, and prints its answer. @param failureIn what is wrong with an answer */
+/**
+ * Asks the node, and prints its answer.
+ * @param failureIn what is wrong with an answer
+ */
 function request(
   flags: ConnectionFlags,
   fun: string,

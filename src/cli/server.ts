@@ -80,7 +80,10 @@ async function run(given: string | undefined, options: readonly GivenSetting[]):
   return serve(node, () => reloadRouting(node, file))
 }
 
-/** Each process runs the same command line. Wrong settings are reported here, as they are for a single node. */
+/**
+ * Each process runs the same command line. Wrong settings are reported here, as they are for a
+ * single node.
+ */
 async function runMachine(
   given: string | undefined,
   options: readonly GivenSetting[],
@@ -179,7 +182,10 @@ function givenOnly(command: Command, options: Record<string, unknown>): Record<s
   )
 }
 
-/** Reports wrong settings where the operator can correct them: on the command line, in the environment, or in the file. */
+/**
+ * Reports wrong settings where the operator can correct them: on the command line, in the
+ * environment, or in the file.
+ */
 async function correctable<T>(
   failure: (error: SettingsError) => Error,
   read: () => T | Promise<T>,
@@ -203,7 +209,9 @@ async function serve(node: Node, onHangUp?: () => void): Promise<void> {
   await stopped
 }
 
-/** A port in use, a storage that can not be opened: errors with a code and a sentence of their own. */
+/**
+ * A port in use, a storage that can not be opened: errors with a code and a sentence of their own.
+ */
 function expectedFailure(error: unknown): CommandFailure | undefined {
   const isTyped =
     error instanceof Error &&
@@ -214,7 +222,10 @@ function expectedFailure(error: unknown): CommandFailure | undefined {
     : undefined
 }
 
-/** Keeps the node running when its output fails, because the reader has ended or the disk is full. Only the output is lost. */
+/**
+ * Keeps the node running when its output fails, because the reader has ended or the disk is full.
+ * Only the output is lost.
+ */
 function outliveOutput(): void {
   let isReported = false
   process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
@@ -245,7 +256,10 @@ export interface Run {
   readonly stopping: AbortSignal
 }
 
-/** Starts a node. The first SIGINT or SIGTERM stops it cleanly, even during the start; a second one ends the process at once. */
+/**
+ * Starts a node. The first SIGINT or SIGTERM stops it cleanly, even during the start; a second one
+ * ends the process at once.
+ */
 export function runUntilSignal(node: Node): Run {
   const started = node.start()
   const stopping = new AbortController()

@@ -1,6 +1,7 @@
 /**
- * `npm start`: runs five nodes of three clusters with sample functions, each in its own process on a real socket. It shows a short tour
- * through one client, and then keeps the nodes running for you to try.
+ * `npm start`: runs five nodes of three clusters with sample functions, each in its own process on
+ * a real socket. It shows a short tour through one client, and then keeps the nodes running for you
+ * to try.
  */
 import { tourChapters } from './commands.ts'
 import { EXIT_FAILURE, report } from './output/outcome.ts'

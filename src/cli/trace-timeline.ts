@@ -1,9 +1,11 @@
 /**
  * The timeline of a call, from what everybody on its way reported.
  *
- * Each node times its own work by its own clock, and clocks of two nodes are never subtracted. What is known for certain is how long each took, from
- * the request's arrival to the answer's departure; the difference between one and the next is what the network between them took, both ways
- * together. Where on a common axis a node's work began follows only if the way there took as long as the way back: such an offset is an estimate.
+ * Each node times its own work by its own clock, and clocks of two nodes are never subtracted. What
+ * is known for certain is how long each took, from the request's arrival to the answer's departure;
+ * the difference between one and the next is what the network between them took, both ways
+ * together. Where on a common axis a node's work began follows only if the way there took as long
+ * as the way back: such an offset is an estimate.
  */
 import type { TraceHop } from '../client/index.ts'
 
@@ -17,7 +19,10 @@ export interface TimelineRow {
   /** After the client's call. Null: not known. */
   readonly offset_ms: number | null
   readonly offset_estimated: boolean
-  /** By the clock of `node`; for what is passed on, until the answer has passed back. Null: not known. */
+  /**
+   * By the clock of `node`; for what is passed on, until the answer has passed back. Null: not
+   * known.
+   */
   readonly took_ms: number | null
   /** Between this node and the last one that reported, there and back. Null: none, or not known. */
   readonly network_ms: number | null

@@ -6,8 +6,10 @@
  * const client = await connect<Functions>('ws://127.0.0.1:10000')
  * const sum = await client.call('add', 1, 2)
  *
- * The client reconnects by itself and restores its subscriptions. A call that was under way when the connection broke is not repeated, since the
- * function may have run: it rejects with `ConnectionLostError`. Calls made while disconnected wait for the connection, up to their timeout.
+ * The client reconnects by itself and restores its subscriptions. A call that was under way when
+ * the connection broke is not repeated, since the function may have run: it rejects with
+ * `ConnectionLostError`. Calls made while disconnected wait for the connection, up to their
+ * timeout.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
@@ -49,7 +51,10 @@ export type Streamed<F, K extends keyof F> = F[K] extends (...args: never[]) => 
     : ResultStream<unknown, Awaited<R>>
   : never
 
-/** How to open a connection. Each entry of this package has its own: one for Node.js, one for browsers. */
+/**
+ * How to open a connection. Each entry of this package has its own: one for Node.js, one for
+ * browsers.
+ */
 export type Dial = (url: string, options: DialOptions) => Promise<Connection>
 
 export interface ClientOptions {
@@ -61,7 +66,10 @@ export interface ClientOptions {
   readonly apiKey?: string | undefined
   /** Certificates (Node.js only). */
   readonly tls?: DialOptions['tls'] | undefined
-  /** Longest wait for an answer. The node's own deadline is 30 s, and its answer should come first. Default 35 000. */
+  /**
+   * Longest wait for an answer. The node's own deadline is 30 s, and its answer should come first.
+   * Default 35 000.
+   */
   readonly timeoutMs?: number | undefined
   /** Longest time for an attempt to connect. Default 30 000. */
   readonly connectTimeoutMs?: number | undefined
@@ -69,17 +77,32 @@ export interface ClientOptions {
   readonly pendingMax?: number | undefined
   /** Reconnect when the connection is lost. Default true. */
   readonly reconnect?: boolean | undefined
-  /** While disconnected, reject requests at once with `NotConnectedError` instead of letting them wait. Default false. */
+  /**
+   * While disconnected, reject requests at once with `NotConnectedError` instead of letting them
+   * wait. Default false.
+   */
   readonly failFast?: boolean | undefined
-  /** False: a function that failed on another node does not reject but resolves with `{ error, command, … }`. Default true. */
+  /**
+   * False: a function that failed on another node does not reject but resolves with `{ error,
+   * command, … }`. Default true.
+   */
   readonly raiseRemoteFailures?: boolean | undefined
   /** Called at every change of the connection. */
   readonly onState?: ((state: ClientState, cause?: Error) => void) | undefined
-  /** Clock, random numbers and log; tests pass virtual ones. By default warnings and errors go to the console. */
+  /**
+   * Clock, random numbers and log; tests pass virtual ones. By default warnings and errors go to
+   * the console.
+   */
   readonly env?: Env | undefined
-  /** What runs the client: nodes name it as the consumer of their queues. Default in Node.js: its file, process and machine. */
+  /**
+   * What runs the client: nodes name it as the consumer of their queues. Default in Node.js: its
+   * file, process and machine.
+   */
   readonly program?: ProgramName | undefined
-  /** Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was registered before. */
+  /**
+   * Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was
+   * registered before.
+   */
   readonly tracer?: Tracer | undefined
   /** Types the client, and checks its events and queue messages: see `defineContract`. */
   readonly contract?: Contract | undefined
@@ -88,13 +111,21 @@ export interface ClientOptions {
 export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'
 
 export interface CallOptions extends CallTarget {
-  /** Longest wait for the answer; default: that of the client. The function may still run to its end. */
+  /**
+   * Longest wait for the answer; default: that of the client. The function may still run to its
+   * end.
+   */
   readonly timeoutMs?: number | undefined
   /** Stops waiting for the answer. */
   readonly signal?: AbortSignal | undefined
-  /** What the function waits for before it runs. Arguments refer to what came by the names given here, as to results of other commands. */
+  /**
+   * What the function waits for before it runs. Arguments refer to what came by the names given
+   * here, as to results of other commands.
+   */
   readonly waitFor?: WaitFor | undefined
-  /** Others can wait for the result under this id, and read on topics how far the call is. One word. */
+  /**
+   * Others can wait for the result under this id, and read on topics how far the call is. One word.
+   */
   readonly id?: string | undefined
 }
 
@@ -141,19 +172,26 @@ export interface Client<F = Functions> extends Presence {
   readonly state: ClientState
   /** This client without its function types: any name, any arguments, results of type `unknown`. */
   readonly untyped: Client
-  /** Calls one function with positional arguments. @throws RpcError and the errors of errors.ts */
+  /**
+   * Calls one function with positional arguments.
+   * @throws RpcError and the errors of errors.ts
+   */
   call<K extends keyof F & string>(
     fun: K,
     ...args: Callable<F, K>['args']
   ): Promise<Callable<F, K>['result']>
-  /** The same with keyword arguments, resources, versions, a timeout or an abort signal. Arguments given by keyword are left out of `args`. */
+  /**
+   * The same with keyword arguments, resources, versions, a timeout or an abort signal. Arguments
+   * given by keyword are left out of `args`.
+   */
   callWith<K extends keyof F & string>(
     options: CallOptions,
     fun: K,
     ...args: Partial<Callable<F, K>['args']>
   ): Promise<Callable<F, K>['result']>
   /**
-   * Calls a function and reads what it yields as it comes. The function pauses when the loop is slow, and ends with it.
+   * Calls a function and reads what it yields as it comes. The function pauses when the loop is
+   * slow, and ends with it.
    * @example for await (const row of client.stream('report', 2026)) console.log(row)
    */
   stream<K extends keyof F & string>(fun: K, ...args: Callable<F, K>['args']): Streamed<F, K>
@@ -174,9 +212,15 @@ export interface Client<F = Functions> extends Presence {
   ): Promise<Readonly<Record<string, unknown>>>
   /** The same, with the results and times of each level if `options` ask for them. */
   requestFull(cmds: readonly CommandInit[], options?: RequestOptions): Promise<Response>
-  /** Resolves when the node has accepted the message. @throws OperationRefusedError */
+  /**
+   * Resolves when the node has accepted the message.
+   * @throws OperationRefusedError
+   */
   publish(topic: string, payload: unknown, headers?: MessageHeaders): Promise<void>
-  /** Delivers matching messages to `receive` until unsubscribed, across reconnects. @throws OperationRefusedError */
+  /**
+   * Delivers matching messages to `receive` until unsubscribed, across reconnects.
+   * @throws OperationRefusedError
+   */
   subscribe(
     patterns: string | readonly string[],
     receive: (message: Message) => void,
@@ -187,7 +231,10 @@ export interface Client<F = Functions> extends Presence {
     receive: (message: MessageOf<T>) => void,
     options?: SubscribeOptions,
   ): Promise<Subscription>
-  /** The same as an async iterable. Up to `queueMax` (1000) messages wait to be read; older ones are dropped. */
+  /**
+   * The same as an async iterable. Up to `queueMax` (1000) messages wait to be read; older ones are
+   * dropped.
+   */
   messages(
     patterns: string | readonly string[],
     options?: SubscribeOptions & { readonly queueMax?: number },
@@ -200,7 +247,10 @@ export interface Client<F = Functions> extends Presence {
     patterns: string | readonly string[],
     options?: SubscribeOptions & { readonly queueMax?: number },
   ): AsyncIterableIterator<MessageOf<T>>
-  /** Publishes with a `reply_to` header and resolves with the first message on that topic. @throws RequestTimeoutError */
+  /**
+   * Publishes with a `reply_to` header and resolves with the first message on that topic.
+   * @throws RequestTimeoutError
+   */
   publishWithReply(
     topic: string,
     payload: unknown,
@@ -217,14 +267,17 @@ export interface Client<F = Functions> extends Presence {
     options?: { headers?: MessageHeaders; timeoutMs?: number },
   ): Promise<MessageOf<T>>
   /**
-   * Sends a message to a queue, wherever in the fabric that is. Resolves with the id of the message when the queue has it, and with storage when it is
-   * stored. Messages that are sent in one turn of the event loop travel together.
-   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the errors of `call`
+   * Sends a message to a queue, wherever in the fabric that is. Resolves with the id of the message
+   * when the queue has it, and with storage when it is stored. Messages that are sent in one turn
+   * of the event loop travel together.
+   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the
+   *   errors of `call`
    */
   send(queue: string, payload: unknown, options?: SendOptions): Promise<string>
   /**
-   * Passes the messages of a queue to `handle` until stopped, wherever in the fabric the queue is. A message is acknowledged when `handle` has
-   * returned, or its promise has resolved; if it throws, the message goes back to the queue. The consumer survives reconnects.
+   * Passes the messages of a queue to `handle` until stopped, wherever in the fabric the queue is.
+   * A message is acknowledged when `handle` has returned, or its promise has resolved; if it
+   * throws, the message goes back to the queue. The consumer survives reconnects.
    * @throws InvalidOptionError
    */
   consume<T = unknown>(
@@ -233,8 +286,9 @@ export interface Client<F = Functions> extends Presence {
     options?: ConsumeOptions,
   ): Consumer
   /**
-   * As `consume`, with up to `size` messages at a time. All are acknowledged when `handle` has returned; if it throws, all go back to the queue.
-   * `batch.fail` gives single ones back. `onError` and `backoff` are called for each message that failed.
+   * As `consume`, with up to `size` messages at a time. All are acknowledged when `handle` has
+   * returned; if it throws, all go back to the queue. `batch.fail` gives single ones back.
+   * `onError` and `backoff` are called for each message that failed.
    * @throws InvalidOptionError
    */
   consumeBatch<T = unknown>(
@@ -243,12 +297,16 @@ export interface Client<F = Functions> extends Presence {
     options?: ConsumeBatchOptions,
   ): Consumer
   /**
-   * Sends a message as a job: the queue keeps what its handler returns, or why it failed. Resolves as `send` does, with a handle to wait for the
-   * result, follow the progress, or cancel the job.
-   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the errors of `call`
+   * Sends a message as a job: the queue keeps what its handler returns, or why it failed. Resolves
+   * as `send` does, with a handle to wait for the result, follow the progress, or cancel the job.
+   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the
+   *   errors of `call`
    */
   submit<R = unknown>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>>
-  /** The handle of a job that any program has submitted. It asks nothing yet. @throws InvalidOptionError */
+  /**
+   * The handle of a job that any program has submitted. It asks nothing yet.
+   * @throws InvalidOptionError
+   */
   job<R = unknown>(queue: string, id: string): Job<R>
   /** Creates, inspects and controls queues: schedules, dead letters, topic routes. */
   readonly queues: QueueManagement

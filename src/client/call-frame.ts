@@ -1,10 +1,12 @@
 /**
- * The frame of a single call: a graph of one command, whose label the caller neither chose nor sees.
+ * The frame of a single call: a graph of one command, whose label the caller neither chose nor
+ * sees.
  *
- * An argument that equals the label of a command, or begins with it and a dot, is a reference to its result; some nodes refuse a command that
- * refers to itself. So the label must not occur among the arguments. Yet nearly every call uses the same label: results then come under one key,
- * and a JavaScript engine parses objects of a known shape in half the time. Only a call whose text contains something like that label uses its own
- * id as label, which no argument can contain.
+ * An argument that equals the label of a command, or begins with it and a dot, is a reference to
+ * its result; some nodes refuse a command that refers to itself. So the label must not occur among
+ * the arguments. Yet nearly every call uses the same label: results then come under one key, and a
+ * JavaScript engine parses objects of a known shape in half the time. Only a call whose text
+ * contains something like that label uses its own id as label, which no argument can contain.
  */
 import { listedNames, type TraceContext } from '../base/index.ts'
 import { CALL_LABEL, encodeJson, encodePlainCall, encodeRpcRequest } from '../wire/browser.ts'
@@ -64,7 +66,10 @@ function encodeAs(
   return encodeRpcRequest(u, [whole], undefined, trace)
 }
 
-/** Whether a string from `from` on begins like the label, or could once its escapes are read: raw arguments may contain escapes. */
+/**
+ * Whether a string from `from` on begins like the label, or could once its escapes are read: raw
+ * arguments may contain escapes.
+ */
 function mayHoldLabel(text: string, from: number): boolean {
   return text.includes(QUOTED, from) || text.includes('\\u')
 }

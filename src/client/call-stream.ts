@@ -1,4 +1,7 @@
-/** A call whose partial results are read in a loop. The function is ahead of the loop by a bounded number of parts, and ends with it. */
+/**
+ * A call whose partial results are read in a loop. The function is ahead of the loop by a bounded
+ * number of parts, and ends with it.
+ */
 import { ResultInbox, type ResultStream } from '../base/index.ts'
 import type { StreamOptions } from './api.ts'
 import { CallCancelledError } from './errors.ts'
@@ -10,7 +13,10 @@ export type Follow = (
 ) => Promise<unknown>
 
 const PARTS_AHEAD = 100
-/** The node pauses a function after a few times as many characters that it does not know to be taken. */
+/**
+ * The node pauses a function after a few times as many characters that it does not know to be
+ * taken.
+ */
 const UNREPORTED_CHARACTERS_MAX = 256 * 1024
 
 export function streamCall(

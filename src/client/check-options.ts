@@ -194,14 +194,18 @@ export function checkOptions(where: keyof typeof RULES, given: object): void {
 
 /**
  * The options that the arguments of `connect` stand for.
- * @param second JavaScript programs pass options there, as to other clients. To ignore them would drop a token or TLS settings
+ * @param second JavaScript programs pass options there, as to other clients. To ignore them would
+ *   drop a token or TLS settings
  */
 export function connectOptions(target: string | ClientOptions, second: unknown): ClientOptions {
   const options = typeof target === 'string' ? { url: target } : target
   return is.object.holds(second) ? Object.assign({}, second, options) : options
 }
 
-/** @param what names the argument: "the name of a function". @throws InvalidOptionError */
+/**
+ * @param what names the argument: "the name of a function".
+ * @throws InvalidOptionError
+ */
 export function checkName(what: string, given: unknown): void {
   if (typeof given !== 'string' || given === '')
     throw new InvalidOptionError(`${what} must be a text that is not empty, got ${String(given)}`)
@@ -226,7 +230,10 @@ export function checkCommands(given: unknown): void {
   }
 }
 
-/** An empty pattern is valid, and matches no topic that can be published. @throws InvalidOptionError */
+/**
+ * An empty pattern is valid, and matches no topic that can be published.
+ * @throws InvalidOptionError
+ */
 export function checkPatterns(given: unknown): void {
   if (given !== '' && !is.textOrTexts.holds(given))
     throw new InvalidOptionError(`patterns of topics must be ${is.textOrTexts.wanted}`)

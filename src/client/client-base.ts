@@ -1,4 +1,7 @@
-/** What the clients of one node and of a cluster share: operations built from calls, publications and subscriptions. */
+/**
+ * What the clients of one node and of a cluster share: operations built from calls, publications
+ * and subscriptions.
+ */
 import type {
   Coordination,
   Env,

@@ -784,7 +784,8 @@ describe('reconnecting', () => {
     server.deaf = true
     await server.reconnect()
     const call = watch(client.call('x'))
-    // Closing may take long where nobody answers: an attempt that found the connection shut is no refusal.
+    // Closing may take long where nobody answers: an attempt that found the connection shut is no
+    // refusal.
     await server.env.advance(10_001)
     server.deaf = false
     await server.reconnect()
@@ -806,7 +807,8 @@ describe('reconnecting', () => {
     const subscription = await subscribing
     server.script = silence
     await server.reconnect()
-    // Asked for again and not acknowledged yet: now its owner loses interest, and then the connection goes too.
+    // Asked for again and not acknowledged yet: now its owner loses interest, and then the
+    // connection goes too.
     const unsubscribed = watch(subscription.unsubscribe().then(() => 'done'))
     server.script = acknowledge
     await server.reconnect()

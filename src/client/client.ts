@@ -1,6 +1,7 @@
 /**
- * The implementation of the client: one connection that is restored when it is lost, requests waiting for their answers, and subscriptions that
- * move to each new connection. Its interface is described in api.ts.
+ * The implementation of the client: one connection that is restored when it is lost, requests
+ * waiting for their answers, and subscriptions that move to each new connection. Its interface is
+ * described in api.ts.
  */
 import {
   consoleLog,
@@ -70,7 +71,8 @@ const PENDING_MAX = 10_000
 const HEARTBEAT_AFTER_MS = 30_000
 const HEARTBEAT_CHECK_MS = 10_000
 /**
- * Checks in a row without an inbound frame, although heartbeats were sent, after which the node counts as gone. Not a time, since computers sleep.
+ * Checks in a row without an inbound frame, although heartbeats were sent, after which the node
+ * counts as gone. Not a time, since computers sleep.
  */
 const SILENT_CHECKS_MAX = 7
 const HEARTBEAT_PREFIX = 'heartbeat-'
@@ -216,7 +218,10 @@ export class NodeClient extends ClientBase {
     return this as unknown as Client
   }
 
-  /** The last inbound frame of a connection that has just ended: no message from before it was missed. */
+  /**
+   * The last inbound frame of a connection that has just ended: no message from before it was
+   * missed.
+   */
   get lastHeard(): Moment {
     return { wall: this.#lastHeard, monotonicMs: this.#env.clock.monotonic() }
   }
@@ -276,7 +281,10 @@ export class NodeClient extends ClientBase {
     this.#callbacks.run('onState', () => this.#options.onState?.(state, cause))
   }
 
-  /** Skips an invalid frame. One line for each connection, since a server that sends one will send more. */
+  /**
+   * Skips an invalid frame. One line for each connection, since a server that sends one will send
+   * more.
+   */
   #badFrame(error: unknown): void {
     this.#framesIgnored++
     if (this.#badFrameLogged) return
@@ -563,7 +571,9 @@ export class NodeClient extends ClientBase {
     return this.#calls.request('full', cmds, options)
   }
 
-  /** @param identity of a message that may have been published before; by default it is a new one */
+  /**
+   * @param identity of a message that may have been published before; by default it is a new one
+   */
   publish(
     topic: string,
     payload: unknown,
@@ -581,7 +591,10 @@ export class NodeClient extends ClientBase {
     return this.#subscriptions.list()
   }
 
-  /** An idle client sends a harmless request: it shows the node that the client is alive, and the answer shows the client that the node is. */
+  /**
+   * An idle client sends a harmless request: it shows the node that the client is alive, and the
+   * answer shows the client that the node is.
+   */
   #heartbeat(): void {
     const connection = this.#connection
     if (connection === undefined) return

@@ -1,4 +1,6 @@
-/** Locks, leaders and shared values as a client has them: each method calls a function of the node. */
+/**
+ * Locks, leaders and shared values as a client has them: each method calls a function of the node.
+ */
 import {
   type Coordination,
   createCoordination,
@@ -23,7 +25,10 @@ type Call = (
   fun: string,
 ) => Promise<unknown>
 
-/** @param call of a client. One that reads results in another way gives other values, such as texts with every digit. */
+/**
+ * @param call of a client. One that reads results in another way gives other values, such as texts
+ *   with every digit.
+ */
 export function createClientCoordination(env: Env, call: Call): Coordination {
   async function ask<T>(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<T> {
     try {

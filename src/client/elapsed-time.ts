@@ -1,8 +1,9 @@
 import type { Clock } from '../base/index.ts'
 
 /**
- * A moment by both clocks. The monotonic clock stands still while a machine sleeps, and people set the wall clock back: the longer time counts, since a
- * client that asks for too few missed messages loses some.
+ * A moment by both clocks. The monotonic clock stands still while a machine sleeps, and people set
+ * the wall clock back: the longer time counts, since a client that asks for too few missed messages
+ * loses some.
  */
 export interface Moment {
   /** Unix seconds. */

@@ -11,8 +11,8 @@ import {
 } from '../wire/browser.ts'
 
 /**
- * The connection ended while the call was under way. Whether the function ran is unknown, unless `mayHaveRun` is false: repeating the call is up to the
- * caller.
+ * The connection ended while the call was under way. Whether the function ran is unknown, unless
+ * `mayHaveRun` is false: repeating the call is up to the caller.
  */
 export class ConnectionLostError extends MpregError {
   override readonly name = 'ConnectionLostError'
@@ -30,8 +30,9 @@ export class ConnectionLostError extends MpregError {
 }
 
 /**
- * The connection to a node ended after the request was sent and before its answer came; the function may have run. A cluster client repeats the
- * request elsewhere only if the caller has marked it as idempotent.
+ * The connection to a node ended after the request was sent and before its answer came; the
+ * function may have run. A cluster client repeats the request elsewhere only if the caller has
+ * marked it as idempotent.
  */
 export class ResultUnknownError extends MpregError {
   override readonly name = 'ResultUnknownError'
@@ -75,7 +76,10 @@ export class OperationRefusedError extends MpregError {
   readonly code = 'operation_refused'
 }
 
-/** A message was to be sent within a transaction, and its queue is not in the database of that transaction. Nothing was written. */
+/**
+ * A message was to be sent within a transaction, and its queue is not in the database of that
+ * transaction. Nothing was written.
+ */
 export class QueueNotInDatabaseError extends MpregError {
   override readonly name = 'QueueNotInDatabaseError'
   readonly code = 'queue_not_in_database'
@@ -105,7 +109,10 @@ export class InvalidAnswerError extends MpregError {
   readonly code = 'invalid_answer'
 }
 
-/** No function fits the call. `explanation` lists the candidates and what was wrong with each, when the node explained itself. */
+/**
+ * No function fits the call. `explanation` lists the candidates and what was wrong with each, when
+ * the node explained itself.
+ */
 export class CommandNotFoundError extends RpcError {
   override readonly name = 'CommandNotFoundError'
 }

@@ -1,7 +1,8 @@
 /**
  * Calls that a node follows up: they wait for something before they run, or report while they do.
  *
- * They have a frame of their own. A node that does not know it refuses it, and nothing has run: a call that must wait is never run at once by mistake.
+ * They have a frame of their own. A node that does not know it refuses it, and nothing has run: a
+ * call that must wait is never run at once by mistake.
  */
 import { describeThrown, type LogScope } from '../base/index.ts'
 import { followCancel, followTaken, RpcError } from '../wire/browser.ts'
@@ -15,7 +16,10 @@ export interface PartReceiver {
   /** Partial results that it takes ahead. */
   readonly partsAhead: number
   readonly onProgress?: StreamOptions['onProgress']
-  /** @param characters of the frame. @param taken reports how many were taken since the beginning */
+  /**
+   * @param characters of the frame.
+   * @param taken reports how many were taken since the beginning
+   */
   received(parts: readonly unknown[], characters: number, taken: (count: number) => void): void
 }
 

@@ -1,6 +1,7 @@
 /**
- * The client that a node is to its own program. It writes the frames of any client and reads the same answers, so senders and consumers behave as
- * they do over a connection. The node runs each frame directly: there is no socket and no credential.
+ * The client that a node is to its own program. It writes the frames of any client and reads the
+ * same answers, so senders and consumers behave as they do over a connection. The node runs each
+ * frame directly: there is no socket and no credential.
  */
 import { type Coordination, type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
 import { parseJson } from '../wire/browser.ts'
@@ -12,7 +13,10 @@ import { ClientClosedError, RequestTimeoutError, TooManyPendingError } from './e
 import type { Consumer } from './queue/consumer.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 
-/** Runs the frame of a request, and passes its answer to `respond`. @returns abandons the request */
+/**
+ * Runs the frame of a request, and passes its answer to `respond`.
+ * @returns abandons the request
+ */
 export type RunFrame = (text: string, respond: (answer: string) => void) => () => void
 
 interface OpenCall {
@@ -28,8 +32,8 @@ interface OpenCall {
 const RECEIVE = 'queue_receive'
 const OPEN_CALLS_MAX = 10_000
 /**
- * The node answers many calls without I/O, so a busy consumer would never return to the event loop. After so much time, or so many calls in
- * virtual time, further calls wait for the next turn.
+ * The node answers many calls without I/O, so a busy consumer would never return to the event loop.
+ * After so much time, or so many calls in virtual time, further calls wait for the next turn.
  */
 const TURN_MS = 4
 const TURN_CALLS = 1_000
@@ -77,13 +81,19 @@ export class InProcessClient extends QueueClient {
     for (const call of [...this.#open]) if (call.fun === RECEIVE) this.#submit(call)
   }
 
-  /** Stops all consumers, also later ones. Resolves when their running handlers have ended, and the messages are settled. */
+  /**
+   * Stops all consumers, also later ones. Resolves when their running handlers have ended, and the
+   * messages are settled.
+   */
   async stopConsumers(): Promise<void> {
     if (this.#state === 'open') this.#state = 'stopping'
     await Promise.all(this.consumers.map((consumer) => consumer.stop()))
   }
 
-  /** Ends the requests for messages that stopped consumers have left open: the node need not wait for them. */
+  /**
+   * Ends the requests for messages that stopped consumers have left open: the node need not wait
+   * for them.
+   */
   drain(): void {
     if (this.#state === 'open') this.#state = 'stopping'
     for (const call of this.#open) if (call.fun === RECEIVE) this.#fail(call, stopped())

@@ -1,6 +1,7 @@
 /**
- * client: what applications use. This entry runs in browsers: it dials with the platform's own WebSocket and imports nothing of Node.js.
- * Start at api.ts, then client.ts; cluster-api.ts for a client of many nodes.
+ * client: what applications use. This entry runs in browsers: it dials with the platform's own
+ * WebSocket and imports nothing of Node.js. Start at api.ts, then client.ts; cluster-api.ts for a
+ * client of many nodes.
  */
 import { dialNativeWebSocket } from '../transport/browser.ts'
 import type { Client, ClientOptions, Functions } from './api.ts'
@@ -137,29 +138,47 @@ export {
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
 
-/** Connects with the types of a contract, and checks events and queue messages against it. @throws TransportError */
+/**
+ * Connects with the types of a contract, and checks events and queue messages against it.
+ * @throws TransportError
+ */
 export function connect<C extends Contract>(
   options: ClientOptions & { readonly contract: C },
 ): Promise<TypedClient<C>>
-/** Connects with the types of an {@link Api}: `connect<Shop>(url)`. @throws TransportError */
+/**
+ * Connects with the types of an {@link Api}: `connect<Shop>(url)`.
+ * @throws TransportError
+ */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
 ): Promise<TypedClient<NoInfer<A>>>
-/** Connects to a node by `ws:` or `wss:` URL. @throws TransportError */
+/**
+ * Connects to a node by `ws:` or `wss:` URL.
+ * @throws TransportError
+ */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   return connectWith(dialNativeWebSocket, connectOptions(target, second))
 }
 
-/** Connects with the types of a contract, and checks events and queue messages against it. @throws NotConnectedError */
+/**
+ * Connects with the types of a contract, and checks events and queue messages against it.
+ * @throws NotConnectedError
+ */
 export function connectCluster<C extends Contract>(
   options: ClusterClientOptions & { readonly contract: C },
 ): Promise<TypedClusterClient<C>>
-/** Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`. @throws NotConnectedError */
+/**
+ * Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`.
+ * @throws NotConnectedError
+ */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
 ): Promise<TypedClusterClient<NoInfer<A>>>
-/** Connects to a cluster by `ws:` or `wss:` URLs of some of its nodes. @throws NotConnectedError */
+/**
+ * Connects to a cluster by `ws:` or `wss:` URLs of some of its nodes.
+ * @throws NotConnectedError
+ */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F>>

@@ -1,6 +1,7 @@
 /**
- * What a client does once it knows that its node is one of several processes of a machine: it numbers its calls, so that another process can
- * finish them, and holds them back while its process leaves. wire/rpc/machine-frames.ts describes the frames.
+ * What a client does once it knows that its node is one of several processes of a machine: it
+ * numbers its calls, so that another process can finish them, and holds them back while its process
+ * leaves. wire/rpc/machine-frames.ts describes the frames.
  */
 import { CLOSE_POLICY_VIOLATION, CLOSE_TOO_BIG, type CloseInfo } from '../transport/browser.ts'
 import { MACHINE_HELLO, MACHINE_HOLDING, machineRepeat, numberedCall } from '../wire/browser.ts'
@@ -27,7 +28,10 @@ interface MachineLink {
   fail(pending: Pending, cause: Error): void
 }
 
-/** Before the next dial to a machine. Its supervisor needs a moment to notice a dead process, and passes connections to it until then. */
+/**
+ * Before the next dial to a machine. Its supervisor needs a moment to notice a dead process, and
+ * passes connections to it until then.
+ */
 export const MACHINE_REDIAL_MS = 50
 /** Failed dials after which calls that wait to be repeated fail. */
 const REPEAT_DIALS_MAX = 2
@@ -85,7 +89,10 @@ export class MachineSession {
     return true
   }
 
-  /** Whether another process can go on after this end of the connection. It would refuse a client that this one has refused. */
+  /**
+   * Whether another process can go on after this end of the connection. It would refuse a client
+   * that this one has refused.
+   */
   outlives({ code }: CloseInfo): boolean {
     const isWelcomed = this.#stream.ticket !== undefined
     return isWelcomed && code !== CLOSE_POLICY_VIOLATION && code !== CLOSE_TOO_BIG

@@ -1,4 +1,7 @@
-/** The calls of a client to its node: checks their options, and makes their frames. The client sends them and waits for the answers. */
+/**
+ * The calls of a client to its node: checks their options, and makes their frames. The client sends
+ * them and waits for the answers.
+ */
 import { backOff, type Env, type TraceContext } from '../base/index.ts'
 import {
   type CommandInit,
@@ -17,7 +20,10 @@ import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from
 
 /** The connection of the client to its node. */
 export interface CallLink {
-  /** Sends a frame as soon as there is a connection, and settles with what `kind` makes of its answer. */
+  /**
+   * Sends a frame as soon as there is a connection, and settles with what `kind` makes of its
+   * answer.
+   */
   ask<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal): Promise<T>
   isDisconnected(): boolean
 }
@@ -117,7 +123,10 @@ export class NodeCalls {
     })
   }
 
-  /** Sends a call that waits again when its node has stopped before anything ran. A cluster client does that at another node. */
+  /**
+   * Sends a call that waits again when its node has stopped before anything ran. A cluster client
+   * does that at another node.
+   */
   async #outlastStops<T>(
     timeoutMs: number,
     signal: AbortSignal | undefined,
@@ -134,7 +143,8 @@ export class NodeCalls {
         const isOver = clock.monotonic() - startedMs >= timeoutMs
         if (!hasStopped || isOver || this.#options.reconnect === false) throw error
         await backOff(this.#env, ++failures, signal)
-        // The request says how far back its topics count: it must not wait for the connection after that.
+        // The request says how far back its topics count: it must not wait for the connection after
+        // that.
         while (this.#link.isDisconnected() && clock.monotonic() - startedMs < timeoutMs)
           await backOff(this.#env, 1, signal)
       }

@@ -1,4 +1,7 @@
-/** Runs the callbacks of the program that owns a client. What one throws is logged, and the client goes on. */
+/**
+ * Runs the callbacks of the program that owns a client. What one throws is logged, and the client
+ * goes on.
+ */
 import { isThenable, type LogScope } from '../base/index.ts'
 
 export class OwnerCallbacks {

@@ -8,8 +8,9 @@ import {
 } from '../transport/browser.ts'
 
 /**
- * How a response is handled. `upkeep` is an acknowledgement of the client's own housekeeping on one connection: it means nothing on the next one,
- * and must not fail because the owner has too many requests under way. `batch` is the acknowledgement of several publications.
+ * How a response is handled. `upkeep` is an acknowledgement of the client's own housekeeping on one
+ * connection: it means nothing on the next one, and must not fail because the owner has too many
+ * requests under way. `batch` is the acknowledgement of several publications.
  */
 export type Kind =
   | 'value'
@@ -65,7 +66,10 @@ interface Receipt {
 
 const CALLS: ReadonlySet<Kind> = new Set<Kind>(['value', 'raw', 'traced', 'results', 'full'])
 
-/** Whether a request without an answer may have been carried out. A stopping node answers every call it has begun before it closes its connections. */
+/**
+ * Whether a request without an answer may have been carried out. A stopping node answers every call
+ * it has begun before it closes its connections.
+ */
 export function mayHaveRun({ kind, receipt }: Pending, closed: CloseInfo | undefined): boolean {
   if (receipt?.isRepeated === true) return true
   const isStopping =

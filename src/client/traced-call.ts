@@ -18,7 +18,8 @@ export interface TracedCall {
   /** The id under which trace collectors store the same call. */
   readonly traceId: string
   /**
-   * The client's own report. It contains the node's report, which contains those of further nodes. Nodes without tracing report nothing.
+   * The client's own report. It contains the node's report, which contains those of further nodes.
+   * Nodes without tracing report nothing.
    */
   readonly trace: TraceHop
 }

@@ -1,6 +1,7 @@
 /**
- * debug: the tools that prove a fault, and its repair. They read logs (logs/), run tests under evidence (suite/), and watch fabrics that they start
- * themselves (fabric/). Start at tools.ts, the table of them; tool.ts says what a tool is.
+ * debug: the tools that prove a fault, and its repair. They read logs (logs/), run tests under
+ * evidence (suite/), and watch fabrics that they start themselves (fabric/). Start at tools.ts, the
+ * table of them; tool.ts says what a tool is.
  */
 
 export { reportText, writeReport } from './report.ts'

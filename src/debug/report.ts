@@ -1,4 +1,7 @@
-/** Reports as files: sorted, so that two of them can be compared line by line, and with the machine they come from. */
+/**
+ * Reports as files: sorted, so that two of them can be compared line by line, and with the machine
+ * they come from.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism, totalmem } from 'node:os'
@@ -13,7 +16,10 @@ export function reportText(report: object): string {
   return `${JSON.stringify({ schema_version: SCHEMA_VERSION, environment: environment(), ...report }, inOrder, 2)}\n`
 }
 
-/** Makes the folder of the file where it is missing. @throws CannotJudgeError that names the file */
+/**
+ * Makes the folder of the file where it is missing.
+ * @throws CannotJudgeError that names the file
+ */
 export function writeReport(file: string, report: object): void {
   writeText(file, reportText(report))
 }
@@ -27,7 +33,10 @@ export function writeText(file: string, text: string): void {
   }
 }
 
-/** A report of an earlier run. @throws CannotJudgeError that names the file */
+/**
+ * A report of an earlier run.
+ * @throws CannotJudgeError that names the file
+ */
 export async function readReport(file: string): Promise<unknown> {
   try {
     return parseJsonText(await readTextFile(file))
@@ -39,7 +48,10 @@ export async function readReport(file: string): Promise<unknown> {
   }
 }
 
-/** A new folder for one run, named after its time in UTC. @throws CannotJudgeError that names the folder */
+/**
+ * A new folder for one run, named after its time in UTC.
+ * @throws CannotJudgeError that names the folder
+ */
 export function openSession(outputDir: string, now = new Date()): string {
   const stamp = utc(now).replace(/[-:]/g, '')
   let folder = join(outputDir, stamp)

@@ -95,7 +95,10 @@ export function defineTool<const Options extends OptionTable>(tool: DebugTool<Op
   return tool as unknown as DebugTool
 }
 
-/** Something that the tool needs is missing or wrong. The message is one line that names it; exit code 2. */
+/**
+ * Something that the tool needs is missing or wrong. The message is one line that names it; exit
+ * code 2.
+ */
 export class CannotJudgeError extends Error {
   override readonly name = 'CannotJudgeError'
 }

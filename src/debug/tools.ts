@@ -1,4 +1,7 @@
-/** The tools of `mpreg debug`. Each is loaded when it is used. Names are those of the operator's guide, with dashes. */
+/**
+ * The tools of `mpreg debug`. Each is loaded when it is used. Names are those of the operator's
+ * guide, with dashes.
+ */
 import type { DebugTool } from './tool.ts'
 
 export interface ToolEntry {

@@ -1,6 +1,7 @@
 /**
- * Receives the messages of peers for one part of the control plane. It limits their rate before anything else, decodes them, and counts invalid
- * ones; these are logged now and then. Nothing here throws, and no message costs the link.
+ * Receives the messages of peers for one part of the control plane. It limits their rate before
+ * anything else, decodes them, and counts invalid ones; these are logged now and then. Nothing here
+ * throws, and no message costs the link.
  */
 import { type Env, KeyedRateLimiter, type LogScope } from '../base/index.ts'
 import { logOncePer } from '../telemetry/index.ts'

@@ -2,16 +2,20 @@
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 
-/** A path that leads to another place than it seems to. The message completes the sentence "PATH …". */
+/**
+ * A path that leads to another place than it seems to. The message completes the sentence "PATH …".
+ */
 export class FilePathError extends Error {
   override readonly name = 'FilePathError'
   readonly code = 'file_path'
 }
 
 /**
- * The path with `~` as the user's home, as shells have it: they do not expand it in files, in quotes, or behind `--option=`.
+ * The path with `~` as the user's home, as shells have it: they do not expand it in files, in
+ * quotes, or behind `--option=`.
  *
- * @param folder where a relative path begins: the folder of the file that names it. Without it, the path stays relative.
+ * @param folder where a relative path begins: the folder of the file that names it. Without it, the
+ *   path stays relative.
  * @throws FilePathError for the home of another user
  */
 export function filePath(written: string, folder?: string): string {

@@ -1,8 +1,9 @@
 /**
  * Finds the mistake in a text that is not JSON.
  *
- * The platform's own message quotes the text around the mistake, which may be a secret, and often does not name the line. If an object has the same
- * key twice, the platform silently uses the last one.
+ * The platform's own message quotes the text around the mistake, which may be a secret, and often
+ * does not name the line. If an object has the same key twice, the platform silently uses the last
+ * one.
  */
 import { printable } from '../base/index.ts'
 
@@ -14,7 +15,10 @@ export interface SyntaxMistake {
   readonly isDuplicate?: boolean
 }
 
-/** The first mistake; undefined when the text is JSON (RFC 8259) and each object has each of its keys once. */
+/**
+ * The first mistake; undefined when the text is JSON (RFC 8259) and each object has each of its
+ * keys once.
+ */
 export function findJsonMistake(text: string): SyntaxMistake | undefined {
   return new JsonSyntax(text).firstMistake()
 }
@@ -121,7 +125,9 @@ class JsonSyntax {
 
 const KEY_SHOWN_MAX = 60
 
-/** A hint for texts that were cut off, and for people who write the notation of another language. */
+/**
+ * A hint for texts that were cut off, and for people who write the notation of another language.
+ */
 function hint(text: string, at: number): string {
   const next = text[at] ?? ''
   if (next === '') return text.trim() === '' ? '; there is no text' : '; the text ends here'

@@ -1,7 +1,13 @@
-/** JSON that a person wrote. `JSON.parse` would use the last of two equal keys; here they are an error. */
+/**
+ * JSON that a person wrote. `JSON.parse` would use the last of two equal keys; here they are an
+ * error.
+ */
 import { findJsonMistake, type SyntaxMistake } from './json-syntax.ts'
 
-/** Text that is not JSON, or has a key twice. The message says what is wrong and where; it quotes no values, as they may be secrets. */
+/**
+ * Text that is not JSON, or has a key twice. The message says what is wrong and where; it quotes no
+ * values, as they may be secrets.
+ */
 export class JsonTextError extends Error {
   override readonly name = 'JsonTextError'
   readonly code: 'json_syntax' | 'json_duplicate_key'

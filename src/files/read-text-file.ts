@@ -1,4 +1,7 @@
-/** The text of a file: UTF-8 with or without a byte-order mark, or UTF-16 with one; every line ends in `\n`. All else is refused by name. */
+/**
+ * The text of a file: UTF-8 with or without a byte-order mark, or UTF-16 with one; every line ends
+ * in `\n`. All else is refused by name.
+ */
 import { readFileSync, type Stats, statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { decodeText, TextEncodingError } from '../base/index.ts'
@@ -23,11 +26,17 @@ export class FileError extends Error {
 }
 
 export interface TextFileOptions {
-  /** The file is read again while the program runs. A pipe can not be: the second time it is empty, or never ends. */
+  /**
+   * The file is read again while the program runs. A pipe can not be: the second time it is empty,
+   * or never ends.
+   */
   readonly isReadAgain?: boolean
 }
 
-/** Larger than any real file of settings, rules or scenarios; without a limit, a wrong name could take all memory. */
+/**
+ * Larger than any real file of settings, rules or scenarios; without a limit, a wrong name could
+ * take all memory.
+ */
 const FILE_BYTES_MAX = 64 * 1024 * 1024
 
 /** @throws FileError */
@@ -41,7 +50,10 @@ export async function readTextFile(file: string, options: TextFileOptions = {}):
   }
 }
 
-/** For programs that can do nothing before they know the content. @throws FileError */
+/**
+ * For programs that can do nothing before they know the content.
+ * @throws FileError
+ */
 export function readTextFileSync(file: string, options: TextFileOptions = {}): string {
   try {
     const path = filePath(file)

@@ -64,7 +64,8 @@ describe('access to the monitoring service', () => {
     expect(statusOf({}, { origin: 'https://evil.example', authorization: 'Bearer secret' })).toBe(
       200,
     )
-    // Switching tokens off opens the service to this machine's programs, not to the pages somebody looks at.
+    // Switching tokens off opens the service to this machine's programs, not to the pages somebody
+    // looks at.
     expect(page('https://evil.example', { tokenRequired: false })).toBe(403)
   })
 

@@ -1,15 +1,19 @@
 /**
  * Who may ask.
  *
- * Reading is free on a loopback listener, unless `monitoring_local_access` is off. Beyond loopback it needs a token, as every change does
- * everywhere; `monitoring_require_token` switches both off. `monitoring_token` allows everything, `monitoring_read_token` reading, and a token
- * with a name what its role allows. Acknowledging an alert is free on loopback as long as the node has no `monitoring_token`. Whether the process
- * lives and is ready may always be asked: load balancers have no token, and learn no more than that. Pictures of the process, which hold it up and
- * show every secret in it, are for admins alone, whatever the operator has switched off.
+ * Reading is free on a loopback listener, unless `monitoring_local_access` is off. Beyond loopback
+ * it needs a token, as every change does everywhere; `monitoring_require_token` switches both off.
+ * `monitoring_token` allows everything, `monitoring_read_token` reading, and a token with a name
+ * what its role allows. Acknowledging an alert is free on loopback as long as the node has no
+ * `monitoring_token`. Whether the process lives and is ready may always be asked: load balancers
+ * have no token, and learn no more than that. Pictures of the process, which hold it up and show
+ * every secret in it, are for admins alone, whatever the operator has switched off.
  *
- * A loopback listener trusts its machine, not the web pages that somebody looks at on it. A page of another origin says so in `Origin`, and is
- * answered only with the token or when the operator allows its origin. A page can also ask by a name of its own that resolves to 127.0.0.1 (DNS
- * rebinding); the browser then sends that name as `Host`, so only names that can not be somebody else's are answered without the token.
+ * A loopback listener trusts its machine, not the web pages that somebody looks at on it. A page of
+ * another origin says so in `Origin`, and is answered only with the token or when the operator
+ * allows its origin. A page can also ask by a name of its own that resolves to 127.0.0.1 (DNS
+ * rebinding); the browser then sends that name as `Host`, so only names that can not be somebody
+ * else's are answered without the token.
  */
 
 import { isIP } from 'node:net'
@@ -48,7 +52,10 @@ export interface AccessRequest {
   readonly origin?: string | undefined
   /** Whatever the address and the settings are. */
   readonly needsToken?: boolean
-  /** It changes no more than what is shown: where the node has no token, programs of this machine need none. */
+  /**
+   * It changes no more than what is shown: where the node has no token, programs of this machine
+   * need none.
+   */
   readonly isHarmless?: boolean
 }
 

@@ -1,4 +1,7 @@
-/** What all routes answer from: the node's views, the service's own figures, and what may stand for a moment. */
+/**
+ * What all routes answer from: the node's views, the service's own figures, and what may stand for
+ * a moment.
+ */
 import type { Clock, Histogram } from '../base/index.ts'
 import type { MonitoringEndpoint } from '../wire/index.ts'
 import type { SeriesBook } from './prometheus/series-book.ts'

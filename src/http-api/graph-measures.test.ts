@@ -13,7 +13,10 @@ const anyGraph = fc.integer({ min: 0, max: 9 }).chain((size) => {
   })
 })
 
-/** Distances of all pairs by Floyd and Warshall's algorithm: slow, and nothing like the search that is tested. */
+/**
+ * Distances of all pairs by Floyd and Warshall's algorithm: slow, and nothing like the search that
+ * is tested.
+ */
 function allDistances(ids: readonly string[], pairs: readonly Pair[]): number[][] {
   const far = ids.map((_, a) => ids.map((_, b) => (a === b ? 0 : Number.POSITIVE_INFINITY)))
   const at = (a: number, b: number) => far[a]?.[b] ?? Number.POSITIVE_INFINITY

@@ -1,8 +1,9 @@
 /**
- * What the shape of an undirected graph says about a network: how far apart its nodes are, how tightly they are knit, and which single
- * loss would split it.
+ * What the shape of an undirected graph says about a network: how far apart its nodes are, how
+ * tightly they are knit, and which single loss would split it.
  *
- * One pass of breadth-first search from each node finds the distances, O(nodes · edges); base/collections/articulation-points.ts the rest, O(nodes + edges).
+ * One pass of breadth-first search from each node finds the distances, O(nodes · edges);
+ * base/collections/articulation-points.ts the rest, O(nodes + edges).
  */
 import { type AdjacencyLists, adjacencyLists, articulation } from '../base/index.ts'
 
@@ -14,9 +15,15 @@ export interface GraphMeasures {
   readonly components: number | null
   /** Longest of all shortest paths, in hops; null when the graph is too large to try them all. */
   readonly diameter: number | null
-  /** Mean hops between two joined nodes, from the first {@link PATH_SOURCES_MAX}; null when no two are joined. */
+  /**
+   * Mean hops between two joined nodes, from the first {@link PATH_SOURCES_MAX}; null when no two
+   * are joined.
+   */
   readonly averagePathLength: number | null
-  /** Mean over the nodes of (links among neighbours) / (pairs of neighbours), 0 for nodes with fewer than two; null when there are too many pairs. */
+  /**
+   * Mean over the nodes of (links among neighbours) / (pairs of neighbours), 0 for nodes with fewer
+   * than two; null when there are too many pairs.
+   */
   readonly clustering: number | null
   /** Nodes without which the rest would fall apart, in the order given. */
   readonly articulationPoints: readonly string[]

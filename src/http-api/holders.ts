@@ -1,4 +1,7 @@
-/** Whose token or key a request shows, besides `monitoring_token` and `monitoring_read_token`: persons and programs have names and roles. */
+/**
+ * Whose token or key a request shows, besides `monitoring_token` and `monitoring_read_token`:
+ * persons and programs have names and roles.
+ */
 import type { Socket } from 'node:net'
 import type { FastifyRequest } from 'fastify'
 import type { ManagementRole } from '../wire/index.ts'
@@ -45,7 +48,10 @@ export interface RequestHoldersOptions {
   readonly certificateName?: ((socket: Socket) => string | undefined) | undefined
 }
 
-/** The holder of each request's credential. It is looked up before the request is handled, since a signed token is checked asynchronously. */
+/**
+ * The holder of each request's credential. It is looked up before the request is handled, since a
+ * signed token is checked asynchronously.
+ */
 export class RequestHolders {
   readonly #options: RequestHoldersOptions
   readonly #found = new WeakMap<FastifyRequest, FoundHolder>()

@@ -1,8 +1,8 @@
 /**
  * The HTTP conventions that hold for every path: headers, CORS, methods, errors, limits and timing.
  *
- * A body is turned into text by one `JSON.stringify`, in the order of its members. Values of parameters are checked by the routes, whose
- * complaints say what would have been valid.
+ * A body is turned into text by one `JSON.stringify`, in the order of its members. Values of
+ * parameters are checked by the routes, whose complaints say what would have been valid.
  */
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Clock, Histogram, type LogScope } from '../base/index.ts'
@@ -110,7 +110,10 @@ export function takeJson(app: FastifyInstance): void {
   })
 }
 
-/** Answers a request that Fastify rejects before any hook has run, such as one whose URL can not be decoded. */
+/**
+ * Answers a request that Fastify rejects before any hook has run, such as one whose URL can not be
+ * decoded.
+ */
 export function refuseEarly(
   deps: Pick<HttpDeps, 'access' | 'cors'>,
 ): (error: Error, request: FastifyRequest, reply: FastifyReply) => void {
@@ -149,8 +152,9 @@ function addRoute(
 }
 
 /**
- * Answers requests for known paths with methods that these do not have: OPTIONS says what may be asked, and every other method that it may not.
- * A route for each would take a node longer to register at its start than all others.
+ * Answers requests for known paths with methods that these do not have: OPTIONS says what may be
+ * asked, and every other method that it may not. A route for each would take a node longer to
+ * register at its start than all others.
  */
 export class OtherMethods {
   /** By path pattern. */
@@ -161,7 +165,10 @@ export class OtherMethods {
       this.#methods.set(path, [...(this.#methods.get(path) ?? []), method])
   }
 
-  /** @returns false for an unknown path @throws RequestRefusal 405 */
+  /**
+   * @returns false for an unknown path
+   * @throws RequestRefusal 405
+   */
   answer(request: FastifyRequest, reply: FastifyReply): boolean {
     const pattern = this.patternOf(request)
     if (pattern === undefined) return false
@@ -238,7 +245,10 @@ function unknownPath(path: string, known: readonly string[]): RequestRefusal {
   )
 }
 
-/** A parameter that is passed over would seem to have had its effect. @throws RequestRefusal 400 */
+/**
+ * A parameter that is passed over would seem to have had its effect.
+ * @throws RequestRefusal 400
+ */
 export function refuseUnknownParameters(
   { path, query = {} }: Pick<MonitorRoute, 'path' | 'query'>,
   given: readonly string[],

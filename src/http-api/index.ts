@@ -1,9 +1,11 @@
 /**
- * http-api: the HTTP surface of a node. It shows what others have measured, and measures nothing itself but its own answers.
+ * http-api: the HTTP surface of a node. It shows what others have measured, and measures nothing
+ * itself but its own answers.
  *
- * It knows base, wire and telemetry. Whatever else it shows, the node hands it as {@link MonitorViews}: plain functions that return
- * records of wire/monitoring*.ts. Start reading at service.ts (life cycle), then http.ts (what holds for every path) and routes/ (one file
- * for each group of paths); prometheus/ is the catalogue of metrics and its text formats.
+ * It knows base, wire and telemetry. Whatever else it shows, the node hands it as
+ * {@link MonitorViews}: plain functions that return records of wire/monitoring*.ts. Start reading
+ * at service.ts (life cycle), then http.ts (what holds for every path) and routes/ (one file for
+ * each group of paths); prometheus/ is the catalogue of metrics and its text formats.
  */
 
 export { LOCAL_ACTOR } from './access.ts'

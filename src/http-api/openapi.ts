@@ -1,6 +1,7 @@
 /**
- * The service as an OpenAPI document. It is made when somebody first asks for it, by a second web server that never listens: what it takes to
- * make it is a third of all modules that a node would load at its start.
+ * The service as an OpenAPI document. It is made when somebody first asks for it, by a second web
+ * server that never listens: what it takes to make it is a third of all modules that a node would
+ * load at its start.
  */
 import type { FastifyServerOptions } from 'fastify'
 import type { MonitorRoute } from './route.ts'
@@ -11,7 +12,10 @@ const compilers: object = {
   buildSerializer: () => () => JSON.stringify,
 }
 
-/** Schemas only document, so nothing is compiled from them, and the usual compilers are not even loaded. */
+/**
+ * Schemas only document, so nothing is compiled from them, and the usual compilers are not even
+ * loaded.
+ */
 export const schemaController: NonNullable<FastifyServerOptions['schemaController']> = {
   compilersFactory: compilers,
 }
@@ -22,7 +26,10 @@ type Documented = Pick<MonitorRoute, 'answer' | 'body' | 'description' | 'path' 
   readonly permission?: string | null
 }
 
-/** @param version of the software. @returns JSON text */
+/**
+ * @param version of the software.
+ * @returns JSON text
+ */
 export async function openapiText(
   routes: readonly Documented[],
   version: string,

@@ -17,9 +17,16 @@ export interface MonitorRoute {
   readonly answer?: TSchema
   /** The token must be shown whatever the listener's address and the settings say. */
   readonly needsToken?: boolean
-  /** A POST that changes no more than what is shown: free on this machine while the node has no token. */
+  /**
+   * A POST that changes no more than what is shown: free on this machine while the node has no
+   * token.
+   */
   readonly isHarmless?: boolean
-  /** What is answered with 200, as JSON; a {@link TextAnswer} or {@link StreamAnswer} says the rest itself. @throws RequestRefusal */
+  /**
+   * What is answered with 200, as JSON; a {@link TextAnswer} or {@link StreamAnswer} says the rest
+   * itself.
+   * @throws RequestRefusal
+   */
   reply(request: MonitorRequest): object | Promise<object>
 }
 
@@ -48,7 +55,9 @@ export const PROBE_PATHS: ReadonlySet<string> = new Set([
   '/health/ready',
 ])
 
-/** Routes with what a named holder of a token must be allowed, to ask for them; null: anybody may. */
+/**
+ * Routes with what a named holder of a token must be allowed, to ask for them; null: anybody may.
+ */
 export function withPermissions(
   routes: readonly MonitorRoute[],
 ): readonly (MonitorRoute & { readonly permission: string | null })[] {
@@ -111,7 +120,10 @@ export function namesIn(list: string): string[] {
     .filter((name) => name !== '')
 }
 
-/** A query parameter that is a whole number from 1 to `most`. @throws RequestRefusal 400 */
+/**
+ * A query parameter that is a whole number from 1 to `most`.
+ * @throws RequestRefusal 400
+ */
 export function queryCount(
   request: Pick<MonitorRequest, 'query'>,
   name: string,
@@ -130,7 +142,10 @@ export function queryCount(
   return number
 }
 
-/** A query parameter that must be there. @throws RequestRefusal 400 */
+/**
+ * A query parameter that must be there.
+ * @throws RequestRefusal 400
+ */
 export function requiredQuery(request: Pick<MonitorRequest, 'query'>, name: string): string {
   const given = queryText(request, name)
   if (given === undefined) throw new RequestRefusal(400, `${name} required`)

@@ -1,7 +1,8 @@
 /**
  * The monitoring HTTP service of a node.
  *
- *     const monitor = createMonitorService(views, { env, host: '127.0.0.1', port: 50_000, cors: true, token: null, tokenRequired: true })
+ *     const monitor = createMonitorService(views, { env, host: '127.0.0.1', port: 50_000,
+ *       cors: true, token: null, tokenRequired: true })
  *     await monitor.start()
  *     console.log(monitor.port)
  *
@@ -51,7 +52,10 @@ export interface MonitorServiceOptions {
   readonly tls?: MonitorTls | undefined
   /** The name in the verified certificate that a client shows. */
   readonly certificateName?: ((socket: Socket) => string | undefined) | undefined
-  /** What is known of the whole fabric, at `/mgmt/v1`, and the dashboard at `/ui/`; default: neither. */
+  /**
+   * What is known of the whole fabric, at `/mgmt/v1`, and the dashboard at `/ui/`; default:
+   * neither.
+   */
   readonly management?: ManagementServing
 }
 

@@ -1,4 +1,7 @@
-/** The topology bodies: computed from nothing but the nodes and edges a node sees, with what it knows of the clusters as a graph. */
+/**
+ * The topology bodies: computed from nothing but the nodes and edges a node sees, with what it
+ * knows of the clusters as a graph.
+ */
 import type {
   HealthStatus,
   RoutingPaths,
@@ -39,7 +42,10 @@ export function measured(
   }
 }
 
-/** Links that are not known could shorten every path and join every part. Only who is there, and that links are, is certain. */
+/**
+ * Links that are not known could shorten every path and join every part. Only who is there, and
+ * that links are, is certain.
+ */
 function ofPartOfGraph({ edges, nodes }: GraphMeasures): GraphMeasures {
   return {
     nodes,
@@ -103,7 +109,9 @@ export function topologyAnalysisBody({
   }
 }
 
-/** A network of more than one node without any link is degraded; a lone node has none to be healthy. */
+/**
+ * A network of more than one node without any link is degraded; a lone node has none to be healthy.
+ */
 function networkHealth({ edges, nodes }: GraphMeasures): HealthStatus {
   if (edges > 0) return 'healthy'
   return nodes > 1 ? 'degraded' : 'unavailable'

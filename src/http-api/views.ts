@@ -1,9 +1,11 @@
 /**
- * What the monitoring service needs to see of a node, and nothing more: read-only functions that the node hands it.
+ * What the monitoring service needs to see of a node, and nothing more: read-only functions that
+ * the node hands it.
  *
- * A function is called while a request waits, so it returns what is already known: no network, no scan of histories. What a node does not
- * have (a queue, a DNS gateway, link-state routing) it leaves out or answers with undefined, and the service says so in the way the
- * protocol has for it. A function may throw; that request is then answered with 500 and the others go on.
+ * A function is called while a request waits, so it returns what is already known: no network, no
+ * scan of histories. What a node does not have (a queue, a DNS gateway, link-state routing) it
+ * leaves out or answers with undefined, and the service says so in the way the protocol has for it.
+ * A function may throw; that request is then answered with 500 and the others go on.
  */
 import type { Readable } from 'node:stream'
 import type { LogLinesQuery, MetricReading, SystemSource } from '../telemetry/index.ts'
@@ -116,7 +118,10 @@ export interface TransportView {
 }
 
 export interface GraphView {
-  /** Links among the other nodes are not known: then nothing can be said of how the whole hangs together. */
+  /**
+   * Links among the other nodes are not known: then nothing can be said of how the whole hangs
+   * together.
+   */
   readonly partial?: boolean
   readonly nodes: readonly TopologyNode[]
   readonly edges: readonly TopologyEdge[]
@@ -140,12 +145,17 @@ export interface AlertViews {
   ): boolean | Promise<boolean>
 }
 
-/** Bridges, route policies, namespace rules and security policy together, and the settings in force. */
+/**
+ * Bridges, route policies, namespace rules and security policy together, and the settings in force.
+ */
 export interface ConfigurationView {
   readonly policies_total: number
   /** Enabled, and applicable now. */
   readonly policies_active: number
-  /** Of the settings as they are shown. It changes with them, but not with a secret, which no digest may reveal. */
+  /**
+   * Of the settings as they are shown. It changes with them, but not with a secret, which no digest
+   * may reveal.
+   */
   readonly version: string
   /** Unix seconds of the last change. */
   readonly last_update: number
@@ -188,7 +198,9 @@ export interface SystemView {
   explain(kind: string, name: string): object | Promise<object> | undefined
   /** Its metrics, all read from one snapshot. */
   metrics(): readonly MetricReading[]
-  /** Those of them that the page of a node charts, without the prefix of all names; undefined: all. */
+  /**
+   * Those of them that the page of a node charts, without the prefix of all names; undefined: all.
+   */
   readonly charts?: readonly string[] | undefined
 }
 
@@ -201,8 +213,14 @@ export interface LogViews {
 }
 
 export interface EvidenceViews {
-  /** A profile as JSON text. @throws EvidenceRefusedError */
+  /**
+   * A profile as JSON text.
+   * @throws EvidenceRefusedError
+   */
   cpuProfile(seconds: number, gone: AbortSignal): Promise<string>
-  /** JSON as a stream. @throws EvidenceRefusedError */
+  /**
+   * JSON as a stream.
+   * @throws EvidenceRefusedError
+   */
   heapSnapshot(gone: AbortSignal): Readable
 }

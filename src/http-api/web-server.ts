@@ -1,8 +1,10 @@
 /**
- * The web server behind the monitoring service: its sockets and their limits, and TLS where it has that.
+ * The web server behind the monitoring service: its sockets and their limits, and TLS where it has
+ * that.
  *
- * The framework and its routes would take a quarter of the start of a node. So the app is made for the first request, or some seconds after the start.
- * It must not wait for ever: an operator asks first when the node is in trouble, and may then have no file descriptor left to load code.
+ * The framework and its routes would take a quarter of the start of a node. So the app is made for
+ * the first request, or some seconds after the start. It must not wait for ever: an operator asks
+ * first when the node is in trouble, and may then have no file descriptor left to load code.
  */
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
@@ -21,7 +23,10 @@ const { createServer: createSecureServer } = process.getBuiltinModule('node:http
 export interface MonitorTls {
   /** Of `node:https`. */
   readonly options: object
-  /** Replaces the certificate of the running server when a new one is there. @returns how to stop */
+  /**
+   * Replaces the certificate of the running server when a new one is there.
+   * @returns how to stop
+   */
   follow(server: TlsServer): () => void
 }
 
@@ -30,7 +35,10 @@ export interface WebServerInit {
   readonly timers: Timers
   /** Undefined: plain HTTP. */
   readonly tls: MonitorTls | undefined
-  /** Makes the app that answers, ready for requests. After a failure, the next request calls it again. */
+  /**
+   * Makes the app that answers, ready for requests. After a failure, the next request calls it
+   * again.
+   */
   readonly createApp: () => Promise<FastifyInstance>
 }
 
@@ -38,7 +46,10 @@ export interface WebServerInit {
 const APP_DELAY_MS = 10_000
 /** Connections at once; a scraper, a dashboard and a few operators need a dozen. */
 const CONNECTIONS_MAX = 512
-/** Silence after which a connection whose answer is not read is closed: longer than any route takes to answer. */
+/**
+ * Silence after which a connection whose answer is not read is closed: longer than any route takes
+ * to answer.
+ */
 const SILENCE_MAX_MS = 120_000
 const TIME_LIMITS = {
   /** Longest wait for the whole of a request. */
@@ -64,12 +75,16 @@ export class WebServer {
     this.#init = init
   }
 
-  /** @returns the port that is bound. @throws the error of the operating system */
+  /**
+   * @returns the port that is bound.
+   * @throws the error of the operating system
+   */
   async listen(host: string, wanted: number): Promise<number> {
     const { address, port } = await this.#bind(host, wanted)
     this.#stops.push(this.#init.timers.after(APP_DELAY_MS, () => void this.#loadApp()))
     if (host !== 'localhost') return port
-    // Clients differ in whether they take this name for IPv4 or IPv6. The machine may lack one of the two.
+    // Clients differ in whether they take this name for IPv4 or IPv6. The machine may lack one of
+    // the two.
     const all = await lookup(host, { all: true }).catch(() => [])
     const others = all.filter((other) => other.address !== address)
     await Promise.allSettled(others.map((other) => this.#bind(other.address, port)))

@@ -1,11 +1,17 @@
-/** Decorators for the methods of providers and controllers. They only mark a method: handlers.ts connects it when the application starts. */
+/**
+ * Decorators for the methods of providers and controllers. They only mark a method: handlers.ts
+ * connects it when the application starts.
+ */
 import { SetMetadata } from '@nestjs/common'
 import type { Node } from '../node/index.ts'
 import type { FunctionOptions } from '../rpc/index.ts'
 
 export type Method = (...args: unknown[]) => unknown
 
-/** Connects a method to the node. @returns what ends that before the node stops, if anything does */
+/**
+ * Connects a method to the node.
+ * @returns what ends that before the node stops, if anything does
+ */
 export type Connect = (
   node: Node,
   handler: { readonly instance: object; readonly name: string; readonly method: Method },

@@ -1,4 +1,7 @@
-/** nestjs: the module and the decorators for NestJS. Start at module.ts. Only the entry `mpreg/nestjs` loads it. */
+/**
+ * nestjs: the module and the decorators for NestJS. Start at module.ts. Only the entry
+ * `mpreg/nestjs` loads it.
+ */
 export { MpregConsumer, MpregFunction, MpregSubscribe } from './decorators.ts'
 export {
   InjectMpreg,

@@ -1,6 +1,8 @@
 /**
- * The module has two parts because of the order of Nest's hooks: global modules start first and stop last. The global part provides the node and
- * starts it, so that other modules can use it in `onModuleInit`. The other part stops it, before global modules close what its functions need, such as a database.
+ * The module has two parts because of the order of Nest's hooks: global modules start first and
+ * stop last. The global part provides the node and starts it, so that other modules can use it in
+ * `onModuleInit`. The other part stops it, before global modules close what its functions need,
+ * such as a database.
  */
 import {
   type DynamicModule,
@@ -42,7 +44,10 @@ export function InjectMpreg(): PropertyDecorator & ParameterDecorator {
   return Inject(MPREG_NODE)
 }
 
-/** Import it once, in the root module. For signals, call `app.enableShutdownHooks()` in place of `stopOnSignals`. */
+/**
+ * Import it once, in the root module. For signals, call `app.enableShutdownHooks()` in place of
+ * `stopOnSignals`.
+ */
 export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
   readonly #node: Node
   readonly #handlers: Handlers

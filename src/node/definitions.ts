@@ -1,6 +1,6 @@
 /**
- * The systems of every node. To add one, add its definition here; docs/architecture.md shows how. Definitions load no running system, so commands and
- * the documentation read them too.
+ * The systems of every node. To add one, add its definition here; docs/architecture.md shows how.
+ * Definitions load no running system, so commands and the documentation read them too.
  */
 
 import type { Coordination } from '../base/index.ts'
@@ -64,13 +64,24 @@ export interface NamedSystems {
   readonly services: NodeServices
   /** Values that the nodes of the cluster vote on; undefined unless `enableProposals` is set. */
   readonly proposals: NodeProposals | undefined
-  /** Other clusters that are in trouble, and what is done about them; undefined with `federation_mode = "strict_isolation"`. */
+  /**
+   * Other clusters that are in trouble, and what is done about them; undefined with
+   * `federation_mode = "strict_isolation"`.
+   */
   readonly recovery: NodeRecovery | undefined
-  /** Locks and settings that all nodes agree on; undefined unless `coordinationMembers` names this node. */
+  /**
+   * Locks and settings that all nodes agree on; undefined unless `coordinationMembers` names this
+   * node.
+   */
   readonly coordination: Coordination | undefined
-  /** What this node has on record, for anybody to verify; undefined unless `enableLedger` is set. */
+  /**
+   * What this node has on record, for anybody to verify; undefined unless `enableLedger` is set.
+   */
   readonly ledger: NodeLedger | undefined
-  /** The state of this program on several nodes, also of the Python implementation; undefined unless `raftMembers` is set. */
+  /**
+   * The state of this program on several nodes, also of the Python implementation; undefined unless
+   * `raftMembers` is set.
+   */
   readonly raft: NodeRaft | undefined
   /** Calls of this program that wait for something, or are read while they run. */
   readonly commands: NodeCommands
@@ -90,8 +101,9 @@ export type SettingsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> =
 }
 
 /**
- * Which of them a node has for sure: `createNode({ enableDefaultQueue: true })` has `queues`. Where only the running program knows a setting, such as one of
- * its environment, the system may be missing.
+ * Which of them a node has for sure: `createNode({ enableDefaultQueue: true })` has `queues`. Where
+ * only the running program knows a setting, such as one of its environment, the system may be
+ * missing.
  */
 export type SystemsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> = Has<
   'queues',

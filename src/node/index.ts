@@ -1,9 +1,12 @@
 /**
- * node: settings in, a running node out. The only room that knows all others and wires them together; nothing below it knows it.
+ * node: settings in, a running node out. The only room that knows all others and wires them
+ * together; nothing below it knows it.
  *
- * Start at lifecycle/running-node.ts. Folders: `lifecycle` creates, starts, drains and stops a node; `wiring` connects its parts; `sessions` serves what comes in;
- * `placement` connects calls to the nodes that can run them; `program` has the senders and consumers of the node's own program;
- * `presence` knows who listens to a topic; `web` serves on the port of a web server of the program; `processes` runs a node on each core of a machine.
+ * Start at lifecycle/running-node.ts. Folders: `lifecycle` creates, starts, drains and stops a
+ * node; `wiring` connects its parts; `sessions` serves what comes in; `placement` connects calls to
+ * the nodes that can run them; `program` has the senders and consumers of the node's own program;
+ * `presence` knows who listens to a topic; `web` serves on the port of a web server of the program;
+ * `processes` runs a node on each core of a machine.
  */
 
 export type { Contract } from '../client/for-nodes.ts'

@@ -1,4 +1,7 @@
-/** Traces the calls of a client by the OpenTelemetry SDK of its program. Only programs that have registered one load this. */
+/**
+ * Traces the calls of a client by the OpenTelemetry SDK of its program. Only programs that have
+ * registered one load this.
+ */
 import * as api from '@opentelemetry/api'
 import type { Clock, Tracer } from '../base/index.ts'
 import { createOpenTelemetryRecorder, createTracer } from '../telemetry/index.ts'

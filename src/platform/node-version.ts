@@ -1,8 +1,11 @@
 /**
- * Ends the program with one sentence on a Node.js that is too old. Each entry of the package imports this first.
+ * Ends the program with one sentence on a Node.js that is too old. Each entry of the package
+ * imports this first.
  *
- * Node.js parses and links all static imports before it runs any of them. So these must do with the syntax and the built-in modules of
- * Node.js 18, and take newer members from the module's default export; test/tooling/old-node.long.test.ts checks that. A top-level `await` would avoid this, and break `require('mpreg')`.
+ * Node.js parses and links all static imports before it runs any of them. So these must do with the
+ * syntax and the built-in modules of Node.js 18, and take newer members from the module's default
+ * export; test/tooling/old-node.long.test.ts checks that. A top-level `await` would avoid this, and
+ * break `require('mpreg')`.
  */
 const { version, versions } = process
 const [major = 0, minor = 0] = versions.node.split('.').map(Number)

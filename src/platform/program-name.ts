@@ -11,7 +11,10 @@ export function ownProgram(): ProgramName {
   return { program: programOf(process.argv[1]), pid: process.pid, host: hostname() }
 }
 
-/** @param file undefined: the process was started without one @internal */
+/**
+ * @param file undefined: the process was started without one
+ * @internal
+ */
 export function programOf(file: string | undefined): string {
   if (file === undefined) return 'node'
   const { dir, name } = path.parse(file)

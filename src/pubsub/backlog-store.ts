@@ -1,8 +1,9 @@
 /**
  * Keeps the backlog of topics over restarts, in a log of the node's storage.
  *
- * What is published within a moment is written together, so a publication costs one comparison. The log still has what the backlog has dropped.
- * When that is more than half of it, the backlog is written again at its end, a part at a time, and what was before is given up. If the node ends
+ * What is published within a moment is written together, so a publication costs one comparison. The
+ * log still has what the backlog has dropped. When that is more than half of it, the backlog is
+ * written again at its end, a part at a time, and what was before is given up. If the node ends
  * meanwhile, some messages are in the log twice; they are recognised by their order.
  */
 import {

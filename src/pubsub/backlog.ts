@@ -1,11 +1,13 @@
 /**
  * Recent messages, kept for subscribers that come later.
  *
- * It has three limits: messages per topic, age, and bytes over all topics. At each limit the oldest message is dropped first; messages dropped for
- * their number or bytes are counted. Age is measured from arrival, since the clocks of publishers may be wrong.
+ * It has three limits: messages per topic, age, and bytes over all topics. At each limit the oldest
+ * message is dropped first; messages dropped for their number or bytes are counted. Age is measured
+ * from arrival, since the clocks of publishers may be wrong.
  *
- * Every entry is in two doubly linked lists, one of all entries and one of its topic, both in order of arrival. So an entry is removed in O(1)
- * wherever it stands, and nothing refers to it afterwards.
+ * Every entry is in two doubly linked lists, one of all entries and one of its topic, both in order
+ * of arrival. So an entry is removed in O(1) wherever it stands, and nothing refers to it
+ * afterwards.
  */
 import { type Clock, TopicTrie } from '../base/index.ts'
 import type { Message, TopicPattern } from '../wire/index.ts'
@@ -53,12 +55,16 @@ interface Topic {
 const ENTRY_BYTES = 160
 /** Expired messages are removed once in this many additions. */
 const PURGE_EVERY = 64
-/** Length of the sample that shows whether the engine stores a long text with one byte for each character or two. */
+/**
+ * Length of the sample that shows whether the engine stores a long text with one byte for each
+ * character or two.
+ */
 const SAMPLES = 1024
 
 /**
- * The memory that a message occupies. The weight of a long one includes the texts that were read from it. Its width is judged by a sample, since a
- * look at all of its text would cost as much as publishing it. The sample is cheap only because the text of a message is one piece (see
+ * The memory that a message occupies. The weight of a long one includes the texts that were read
+ * from it. Its width is judged by a sample, since a look at all of its text would cost as much as
+ * publishing it. The sample is cheap only because the text of a message is one piece (see
  * `encodeMessage`).
  */
 function heldBytes({ messageId, publisher, text }: Message): number {
@@ -98,7 +104,10 @@ export class Backlog {
     call()
   }
 
-  /** Messages not older than `windowSeconds` on topics that any pattern matches: each once, in order of arrival. */
+  /**
+   * Messages not older than `windowSeconds` on topics that any pattern matches: each once, in order
+   * of arrival.
+   */
   replay(patterns: readonly TopicPattern[], windowSeconds: number): Message[] {
     if (windowSeconds <= 0) return []
     const expiredMs =
@@ -122,7 +131,10 @@ export class Backlog {
     return found.sort((a, b) => a.order - b.order).map(({ message }) => message)
   }
 
-  /** Kept messages from a position on, in order of arrival, including expired ones that were not removed yet. */
+  /**
+   * Kept messages from a position on, in order of arrival, including expired ones that were not
+   * removed yet.
+   */
   *from(order: number): Iterable<KeptMessage> {
     let first = this.#newest
     while (first?.older !== undefined && first.older.order >= order) first = first.older
@@ -174,7 +186,8 @@ export class Backlog {
     else olderInTopic.newerInTopic = newerInTopic
     if (newerInTopic === undefined) topic.newest = olderInTopic
     else newerInTopic.olderInTopic = olderInTopic
-    // Until garbage collection reaches a removed entry, its references would keep its younger neighbours alive.
+    // Until garbage collection reaches a removed entry, its references would keep its younger
+    // neighbours alive.
     entry.newer = undefined
     entry.newerInTopic = undefined
     topic.count--

@@ -1,6 +1,7 @@
 /**
- * Sends copies of messages to linked nodes. What came as a batch leaves as one for each node that announces `batches/1`: an ordinary
- * `fabric-message` whose payload is a `pubsub-publish-batch`, with the id, topic and headers of its first message. Copies for a node keep their order.
+ * Sends copies of messages to linked nodes. What came as a batch leaves as one for each node that
+ * announces `batches/1`: an ordinary `fabric-message` whose payload is a `pubsub-publish-batch`,
+ * with the id, topic and headers of its first message. Copies for a node keep their order.
  */
 import {
   BATCH_CHARACTERS_MAX,
@@ -24,7 +25,10 @@ export interface ForwardingLinks {
   frameBytesMax(nodeId: string): number
 }
 
-/** A message with the headers of its next hop. Its frame is made once, for all nodes that get it alone. */
+/**
+ * A message with the headers of its next hop. Its frame is made once, for all nodes that get it
+ * alone.
+ */
 export class Copy {
   readonly message: Message
   readonly headers: FabricHeaders
@@ -59,7 +63,10 @@ export class CopyBatches {
     this.#links = links
   }
 
-  /** Collects the copies that `run` sends. It forwards the messages of one batch, so their headers differ only in id and metadata. */
+  /**
+   * Collects the copies that `run` sends. It forwards the messages of one batch, so their headers
+   * differ only in id and metadata.
+   */
   batched(run: () => void): void {
     this.#isCollecting = true
     try {

@@ -1,8 +1,10 @@
 /**
- * The topic exchange of one node: holds the subscriptions, and delivers a message once to each that matches.
+ * The topic exchange of one node: holds the subscriptions, and delivers a message once to each that
+ * matches.
  *
- * Matching costs one walk of the trie for wildcard patterns and one map look-up for exact ones. Delivery is synchronous and never waits: each
- * subscriber has its own bounded buffer for the case that it is slow.
+ * Matching costs one walk of the trie for wildcard patterns and one map look-up for exact ones.
+ * Delivery is synchronous and never waits: each subscriber has its own bounded buffer for the case
+ * that it is slow.
  */
 import { type Env, type LogScope, TopicTrie, type TopicTrieStats } from '../base/index.ts'
 import type { Message, Subscription } from '../wire/index.ts'
@@ -30,7 +32,10 @@ export interface ExchangeSnapshot {
   readonly backlog_stats: BacklogSnapshot
 }
 
-/** Topics of one of the node's systems, with its own rules on what a subscriber sees and what a late subscriber gets. */
+/**
+ * Topics of one of the node's systems, with its own rules on what a subscriber sees and what a late
+ * subscriber gets.
+ */
 export interface RuledTopics {
   /** Common beginning of these topics. */
   readonly prefix: string
@@ -50,14 +55,26 @@ export interface ExchangeOptions {
   full?(): string | undefined
 }
 
-/** A subscribe frame is processed in one go; this limit keeps it short, and bounds what one subscription id can hold. */
+/**
+ * A subscribe frame is processed in one go; this limit keeps it short, and bounds what one
+ * subscription id can hold.
+ */
 const PATTERNS_PER_SUBSCRIPTION_MAX = 100
-/** Each segment of a pattern is a node of the trie, and each segment of a topic is a step of every match; real topics have fewer than ten. */
+/**
+ * Each segment of a pattern is a node of the trie, and each segment of a topic is a step of every
+ * match; real topics have fewer than ten.
+ */
 const SEGMENTS_MAX = 64
-/** The texts of segments stay in memory as long as their pattern, and topics as long as their messages; real names are far shorter. */
+/**
+ * The texts of segments stay in memory as long as their pattern, and topics as long as their
+ * messages; real names are far shorter.
+ */
 const TOPIC_CHARACTERS_MAX = 1024
 
-/** What is wrong with the topic of a publication, as a sentence for its publisher; undefined = nothing. */
+/**
+ * What is wrong with the topic of a publication, as a sentence for its publisher; undefined =
+ * nothing.
+ */
 export function topicProblem(topic: string): string | undefined {
   return sizeProblem('topic', topic)
 }
@@ -86,23 +103,33 @@ interface Held {
   deliveries: number
 }
 
-/** Part of the contract with systems. An interface, so that the tests of a program's own system can bring a stand-in. */
+/**
+ * Part of the contract with systems. An interface, so that the tests of a program's own system can
+ * bring a stand-in.
+ */
 export interface Exchange {
   /** Recent messages, for subscribers that come later. */
   readonly backlog: Pick<Backlog, 'from' | 'restore' | 'whenAdded' | 'snapshot'>
   /**
-   * A subscription with an id of the same owner replaces the old one. An id that another live owner holds is refused, and so is what exceeds a
-   * limit.
-   * @param admit throws where the owner may not have it. It is called within the limits only, since patterns take time to judge
+   * A subscription with an id of the same owner replaces the old one. An id that another live owner
+   * holds is refused, and so is what exceeds a limit.
+   * @param admit throws where the owner may not have it. It is called within the limits only, since
+   *   patterns take time to judge
    */
   subscribe(owner: Subscriber, subscription: Subscription, admit?: () => void): SubscribeOutcome
   /** False for an id the owner does not hold. */
   unsubscribe(owner: Subscriber, subscriptionId: string): boolean
   /** Ends all subscriptions of an owner; the number ended. */
   removeOwner(owner: Subscriber): number
-  /** Delivers to every matching subscription and keeps the message for late ones. Returns the number of deliveries. */
+  /**
+   * Delivers to every matching subscription and keeps the message for late ones. Returns the number
+   * of deliveries.
+   */
   publish(message: Message): number
-  /** Messages a new subscription missed: each once, in order of arrival; those of ruled topics that the backlog does not keep go first. */
+  /**
+   * Messages a new subscription missed: each once, in order of arrival; those of ruled topics that
+   * the backlog does not keep go first.
+   */
   backlogFor(owner: Subscriber, subscription: Subscription): Message[]
   /** The same for another node: without ruled topics, which each node shows by its own rules. */
   keptFor(patterns: Subscription['patterns'], seconds: number): Message[]
@@ -116,7 +143,10 @@ export interface Exchange {
   deliveries(): Iterable<readonly [Subscription, number]>
   /** What an owner subscribes to. */
   patternsOf(owner: Subscriber): readonly string[]
-  /** Calls the observer at once for each subscription that comes or goes; the returned function stops that. An observer must not throw. */
+  /**
+   * Calls the observer at once for each subscription that comes or goes; the returned function
+   * stops that. An observer must not throw.
+   */
   observe(observer: SubscriptionObserver): () => void
   readonly subscriptionCount: number
   snapshot(): ExchangeSnapshot
@@ -138,7 +168,10 @@ export class TopicExchange implements Exchange {
   readonly #observers = new Set<SubscriptionObserver>()
   /** Topics of a system, with rules of their own. */
   #ruled: RuledTopics | undefined
-  /** The topic that was matched last, and its subscriptions: publications come in runs. Undefined after a change of the subscriptions. */
+  /**
+   * The topic that was matched last, and its subscriptions: publications come in runs. Undefined
+   * after a change of the subscriptions.
+   */
   #matchedTopic: string | undefined
   #matched: readonly Held[] = []
   #published = 0
@@ -276,7 +309,10 @@ export class TopicExchange implements Exchange {
     }
   }
 
-  /** Each subscription once. The list never changes, though a delivery may end a subscription (a slow consumer is dropped) while it is walked. */
+  /**
+   * Each subscription once. The list never changes, though a delivery may end a subscription (a
+   * slow consumer is dropped) while it is walked.
+   */
   #matching(topic: string): readonly Held[] {
     if (topic !== this.#matchedTopic) {
       const exact = this.#exact.get(topic)

@@ -18,7 +18,10 @@ const url = (name: string) => `ws://${name}:1`
 
 interface NodeInit {
   readonly cluster?: string
-  /** How nodes of the Python implementation behave: no suppression, and all links when a target has none. */
+  /**
+   * How nodes of the Python implementation behave: no suppression, and all links when a target has
+   * none.
+   */
   readonly reference?: boolean
   readonly allows?: (clusterId: string) => boolean
   /** Makes links on demand, in the way of {@link ForwardingRoutes.connect}. */
@@ -936,7 +939,10 @@ describe('explainTopic', () => {
 })
 
 describe('a subscriber without a link', () => {
-  /** `a` publishes; `b` has a link to it, `c` only to `b`. The dials of `a` end when the test says so. */
+  /**
+   * `a` publishes; `b` has a link to it, `c` only to `b`. The dials of `a` end when the test says
+   * so.
+   */
   function withoutLink() {
     const bus = fabric()
     const dials: ((isLinked: boolean) => void)[] = []

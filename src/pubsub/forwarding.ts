@@ -1,12 +1,15 @@
 /**
  * Publish/subscribe across nodes: a message goes to every node with a matching subscription, once.
  *
- * The publishing node sends a copy to each of these nodes that it has a link with. For the others it makes a link (waiting-copies.ts). If that
- * fails, it leaves them to a neighbour that may lead there; each receiver delivers the message, and passes it on to the nodes left to it. Nothing
- * is flooded. Duplicate copies are dropped on receipt, before delivery, and a node in the path of a message never gets it again. A receiver plans
- * by its own catalog, so the first node that knows of a new subscriber serves it, even if the sender did not know.
+ * The publishing node sends a copy to each of these nodes that it has a link with. For the others
+ * it makes a link (waiting-copies.ts). If that fails, it leaves them to a neighbour that may lead
+ * there; each receiver delivers the message, and passes it on to the nodes left to it. Nothing is
+ * flooded. Duplicate copies are dropped on receipt, before delivery, and a node in the path of a
+ * message never gets it again. A receiver plans by its own catalog, so the first node that knows of
+ * a new subscriber serves it, even if the sender did not know.
  *
- * With a link, a message waits for nothing and needs no promise: the links collect what one turn writes.
+ * With a link, a message waits for nothing and needs no promise: the links collect what one turn
+ * writes.
  */
 import {
   copiedText,
@@ -60,14 +63,23 @@ import { WaitingCopies } from './waiting-copies.ts'
 
 /** The ways to nodes without a link. */
 export interface ForwardingRoutes {
-  /** Headers for the next hop, of a message published here or of one that came in; undefined: it must not be passed on. */
+  /**
+   * Headers for the next hop, of a message published here or of one that came in; undefined: it
+   * must not be passed on.
+   */
   nextHeaders(inbound: FabricHeaders | undefined, correlationId: string): FabricHeaders | undefined
-  /** The neighbour that leads to a node without a link, given the message's headers; undefined: no route. */
+  /**
+   * The neighbour that leads to a node without a link, given the message's headers; undefined: no
+   * route.
+   */
   nextHop(
     target: { readonly nodeId: string; readonly clusterId: string },
     headers: FabricHeaders,
   ): string | undefined
-  /** Makes a link to a node; false: not possible now. Never rejects. Without this, nodes without a link are reached by {@link nextHop} alone. */
+  /**
+   * Makes a link to a node; false: not possible now. Never rejects. Without this, nodes without a
+   * link are reached by {@link nextHop} alone.
+   */
   readonly connect?: (nodeId: string) => Promise<boolean>
   /** Whether links are made to nodes of a cluster. */
   connectsTo(clusterId: string): boolean
@@ -81,12 +93,15 @@ export interface PubsubForwardingDeps {
   readonly catalog: TopicCatalog
   readonly links: ForwardingLinks
   readonly routes: ForwardingRoutes
-  /** Delivers to subscribers of this node, and keeps the message for late ones; returns the number of deliveries. Must not throw. */
+  /**
+   * Delivers to subscribers of this node, and keeps the message for late ones; returns the number
+   * of deliveries. Must not throw.
+   */
   readonly deliver: (message: Message) => number
   readonly hubs?: {
     /**
-     * Hubs, which send what is published here on a topic to the subscribers that the catalog does not list; empty: none is linked, or nobody else
-     * wants it. Absent: the catalog lists all.
+     * Hubs, which send what is published here on a topic to the subscribers that the catalog does
+     * not list; empty: none is linked, or nobody else wants it. Absent: the catalog lists all.
      */
     readonly hubsFor?: (topic: string) => readonly string[]
     /** Called when a message of a neighbour has no subscriber here or beyond. */
@@ -104,7 +119,10 @@ export interface PubsubForwardingSnapshot {
   /** Inbound messages, by what was done with them. */
   readonly received: Readonly<Record<Reception, number>>
   readonly deliveries: number
-  /** Inbound messages that were passed on to other nodes, and those of them without a subscriber here. */
+  /**
+   * Inbound messages that were passed on to other nodes, and those of them without a subscriber
+   * here.
+   */
   readonly relayed: number
   readonly transits: number
   readonly copies_sent: number
@@ -112,7 +130,10 @@ export interface PubsubForwardingSnapshot {
   /** Copies that waited for a link to be made, and those waiting now. */
   readonly copies_delayed: number
   readonly copies_waiting: number
-  /** Copies that were not made: the node that leads on has had the message, or others serve a subscriber that the sender did not know. */
+  /**
+   * Copies that were not made: the node that leads on has had the message, or others serve a
+   * subscriber that the sender did not know.
+   */
   readonly copies_spared: number
   readonly hop_budget_exhausted: number
   /** Nodes with a subscriber that could not be reached, counted for each message. */
@@ -218,7 +239,11 @@ export class PubsubForwarding {
       )
   }
 
-  /** Sends a message that was published here, by a client or in-process, to the other nodes with subscribers. @param span if it is traced */
+  /**
+   * Sends a message that was published here, by a client or in-process, to the other nodes with
+   * subscribers.
+   * @param span if it is traced
+   */
   published(message: Message, span?: TraceSpan): PlanReason {
     const plan = this.#plans.for(message.topic)
     this.#published[plan.reason]++
@@ -331,7 +356,9 @@ export class PubsubForwarding {
     return true
   }
 
-  /** Sends the copies of a message that this node is responsible for; returns how many were sent. */
+  /**
+   * Sends the copies of a message that this node is responsible for; returns how many were sent.
+   */
   #forward(
     message: Message,
     plan: TopicPlan,
@@ -370,7 +397,10 @@ export class PubsubForwarding {
     return { ...headers, metadata: withTraceContext(headers.metadata, trace) }
   }
 
-  /** Whether this node sends a target its copy: no other node has, and others that know of it do not. */
+  /**
+   * Whether this node sends a target its copy: no other node has, and others that know of it do
+   * not.
+   */
   #serves({ token }: TopicTarget, servedBefore: ReadonlySet<string> | undefined): boolean {
     if (servedBefore === undefined) return true
     if (servedBefore.has(token)) return false
@@ -379,7 +409,10 @@ export class PubsubForwarding {
     return false
   }
 
-  /** Decides how a target gets its copy. @param replyVia the peer that the message came from which asked for this reply */
+  /**
+   * Decides how a target gets its copy.
+   * @param replyVia the peer that the message came from which asked for this reply
+   */
   #assign(target: TopicTarget, replyVia: string | undefined, copies: Copies): void {
     const { nodeId, token } = target
     if (copies.hasPassed(nodeId)) return
@@ -464,7 +497,8 @@ export class PubsubForwarding {
     served: string,
     left: readonly string[],
   ): FabricHeaders {
-    // If no node is served yet, the neighbour has not had the message, and finds the receivers by itself.
+    // If no node is served yet, the neighbour has not had the message, and finds the receivers by
+    // itself.
     if (!this.#links.has(peer, 'sync/1') || left.length * TOKEN_LENGTH === served.length)
       return headers
     return { ...headers, metadata: withServed(headers.metadata, served, servedText(left)) }
@@ -547,7 +581,10 @@ interface ReadMessage {
   readonly replyTo: unknown
 }
 
-/** Its sender has checked each message, so one that is unfit makes the whole batch malformed. @throws FrameError */
+/**
+ * Its sender has checked each message, so one that is unfit makes the whole batch malformed.
+ * @throws FrameError
+ */
 function readBatch({ text }: RawJson): ReadMessage[] {
   return decodePublishBatch(parseFrame(text), text).messages.map((message) => {
     if (message instanceof FrameError) throw message
@@ -563,7 +600,10 @@ function demandTopic(topic: string): void {
   if (problem !== undefined) throw new FrameError('', problem)
 }
 
-/** The message in a payload, complete with all eight fields. @throws FrameError, SyntaxError */
+/**
+ * The message in a payload, complete with all eight fields.
+ * @throws FrameError, SyntaxError
+ */
 export function readMessage({ text }: RawJson): ReadMessage {
   const fields = messageObject.parse(JSON.parse(text))
   demandTopic(fields.topic)

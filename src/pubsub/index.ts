@@ -1,7 +1,9 @@
 /**
- * pubsub: topics. The exchange matches a published message to the subscriptions of its node and delivers it to their owners. The backlog keeps
- * recent messages for late subscribers. Forwarding sends messages to the other nodes with subscribers. Handles messages as text and knows no
- * connections. Start at exchange.ts, then forwarding.ts; presence/presence-links.ts for who listens to a topic.
+ * pubsub: topics. The exchange matches a published message to the subscriptions of its node and
+ * delivers it to their owners. The backlog keeps recent messages for late subscribers. Forwarding
+ * sends messages to the other nodes with subscribers. Handles messages as text and knows no
+ * connections. Start at exchange.ts, then forwarding.ts; presence/presence-links.ts for who listens
+ * to a topic.
  */
 
 export type { BacklogOptions, BacklogSnapshot } from './backlog.ts'

@@ -1,14 +1,18 @@
 /**
- * Short tokens for texts: for node ids in a list that travels with every message, and for keys that would be too long to keep.
+ * Short tokens for texts: for node ids in a list that travels with every message, and for keys that
+ * would be too long to keep.
  *
- * Each half of a digest is a multiplicative hash over UTF-16 units with its own constants, finished as in MurmurHash3 (A. Appleby). It is no
- * protection against deliberate collisions; it must only be the same on every node.
+ * Each half of a digest is a multiplicative hash over UTF-16 units with its own constants, finished
+ * as in MurmurHash3 (A. Appleby). It is no protection against deliberate collisions; it must only
+ * be the same on every node.
  */
 
 /** Characters of a token. */
 export const TOKEN_LENGTH = 8
 
-/** 48 bits as 8 characters. Among 300 nodes two share a token with a chance of 1 in 6 000 000 000. */
+/**
+ * 48 bits as 8 characters. Among 300 nodes two share a token with a chance of 1 in 6 000 000 000.
+ */
 export function nodeToken(nodeId: string): string {
   return digits(hash(nodeId, 0x85ebca6b), 24) + digits(hash(nodeId, 0xc2b2ae35), 24)
 }

@@ -1,9 +1,10 @@
 /**
  * Routes for replies.
  *
- * A client that publishes with a `reply_to` header has just subscribed to that topic, on the node where it publishes. The reply is often faster
- * than the news of that subscription, and would find no subscriber. So each node remembers for a while where a message with a reply topic came
- * from, and the reply returns along the same path.
+ * A client that publishes with a `reply_to` header has just subscribed to that topic, on the node
+ * where it publishes. The reply is often faster than the news of that subscription, and would find
+ * no subscriber. So each node remembers for a while where a message with a reply topic came from,
+ * and the reply returns along the same path.
  */
 import { type Clock, copiedText } from '../base/index.ts'
 

@@ -1,14 +1,17 @@
 /**
- * The nodes that have a message already: a list in its `metadata`. Receivers need not forward to them.
+ * The nodes that have a message already: a list in its `metadata`. Receivers need not forward to
+ * them.
  *
- * Without the list, every receiver forwards to all subscribers that are not in the path of its own copy: among N nodes N² copies, of which all but
- * N are dropped as duplicates. The protocol also allows listing these nodes in `routing_path`, but each entry there costs a hop of the budget, and
- * none is left for nodes that the sender can not reach. The value is the sorted tokens of the nodes in one string. Usually sender and receiver know
- * the same subscribers; then it equals what the receiver would write itself, and one comparison of two strings is enough. Nodes of the Python
+ * Without the list, every receiver forwards to all subscribers that are not in the path of its own
+ * copy: among N nodes N² copies, of which all but N are dropped as duplicates. The protocol also
+ * allows listing these nodes in `routing_path`, but each entry there costs a hop of the budget, and
+ * none is left for nodes that the sender can not reach. The value is the sorted tokens of the nodes
+ * in one string. Usually sender and receiver know the same subscribers; then it equals what the
+ * receiver would write itself, and one comparison of two strings is enough. Nodes of the Python
  * implementation pass `metadata` on unread.
  *
- * A second member names those of them that are left to the receiver, because the sender has no link to them. So a receiver that has had the message
- * already still learns what this copy asks of it.
+ * A second member names those of them that are left to the receiver, because the sender has no link
+ * to them. So a receiver that has had the message already still learns what this copy asks of it.
  */
 import { type RawJson, withMembers } from '../wire/index.ts'
 import { TOKEN_LENGTH } from './node-token.ts'
@@ -63,8 +66,9 @@ function quotedTokens(tokens: string | undefined): string | undefined {
 const NEWCOMER_SERVERS = 3
 
 /**
- * Whether a node is one of the few served nodes that also serve a subscriber unknown to the sender: those that follow it in the circle of tokens.
- * If every node that knows it did so, a new subscriber would get as many copies as there are subscribers.
+ * Whether a node is one of the few served nodes that also serve a subscriber unknown to the sender:
+ * those that follow it in the circle of tokens. If every node that knows it did so, a new
+ * subscriber would get as many copies as there are subscribers.
  */
 export function servesNewcomer(
   own: string,

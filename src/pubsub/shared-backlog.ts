@@ -1,6 +1,7 @@
 /**
- * What a new subscription has missed is on other nodes, too: a message is kept where it was published, and where it had a subscriber. So a node asks
- * the others of its cluster for theirs. A client that moves here from a node that has ended misses nothing.
+ * What a new subscription has missed is on other nodes, too: a message is kept where it was
+ * published, and where it had a subscriber. So a node asks the others of its cluster for theirs. A
+ * client that moves here from a node that has ended misses nothing.
  */
 import type { Cancel, Env, LogScope } from '../base/index.ts'
 import {
@@ -42,7 +43,9 @@ interface Question {
 
 /** Linked nodes answer within milliseconds. Live messages wait meanwhile. */
 const ANSWER_MS = 1_000
-/** Subscriptions that wait for answers at once. Beyond it, a subscription gets what this node has. */
+/**
+ * Subscriptions that wait for answers at once. Beyond it, a subscription gets what this node has.
+ */
 const QUESTIONS_MAX = 1_000
 /** Of an answer; the newest messages count. */
 const ANSWER_MESSAGES_MAX = 10_000
@@ -62,8 +65,9 @@ export class SharedBacklog {
   }
 
   /**
-   * Messages that other nodes have for a subscription: each once, but perhaps also here. To be called when they know of the subscription, or what is
-   * published in between is missed. Undefined: there is nobody to ask.
+   * Messages that other nodes have for a subscription: each once, but perhaps also here. To be
+   * called when they know of the subscription, or what is published in between is missed.
+   * Undefined: there is nobody to ask.
    */
   ask({
     backlogSeconds,
@@ -143,7 +147,10 @@ export class SharedBacklog {
   }
 }
 
-/** Adds messages of other nodes to what is known here, each once. Those of one publisher stay in their order. */
+/**
+ * Adds messages of other nodes to what is known here, each once. Those of one publisher stay in
+ * their order.
+ */
 export function withMissed(
   known: readonly Message[],
   late: readonly Message[],

@@ -1,4 +1,7 @@
-/** The spans of publications: one where a message is published, one on each node that delivers it, and one where it is passed on. */
+/**
+ * The spans of publications: one where a message is published, one on each node that delivers it,
+ * and one where it is passed on.
+ */
 import type { SpanInit, TraceContext, Tracer, TraceSpan } from '../base/index.ts'
 import type { Message } from '../wire/index.ts'
 
@@ -29,7 +32,10 @@ export function relaySpan(
   })
 }
 
-/** Delivers a traced message to the subscribers of this node. @param start makes the span, a child of what brought the message here */
+/**
+ * Delivers a traced message to the subscribers of this node.
+ * @param start makes the span, a child of what brought the message here
+ */
 export function deliverTraced(
   start: (init: SpanInit) => TraceSpan | undefined,
   deliver: () => number,

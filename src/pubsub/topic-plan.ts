@@ -1,8 +1,9 @@
 /**
  * Which nodes have subscribers for a topic, according to the catalog.
  *
- * A plan is kept until the catalog changes in any way, and for a second at most, since entries also expire. It says who should get a message, not
- * how: links change without the catalog, so the way is chosen for each message.
+ * A plan is kept until the catalog changes in any way, and for a second at most, since entries also
+ * expire. It says who should get a message, not how: links change without the catalog, so the way
+ * is chosen for each message.
  */
 import type { Clock } from '../base/index.ts'
 import type { TopicEntry } from '../wire/index.ts'

@@ -1,5 +1,6 @@
 /**
- * Copies that wait while a link to their node is made: the first message to such a node costs a dial, the following ones find the link.
+ * Copies that wait while a link to their node is made: the first message to such a node costs a
+ * dial, the following ones find the link.
  *
  * There is one promise per node, not per message. Copies beyond the limit go another way at once.
  */

@@ -11,13 +11,17 @@ export interface Caller {
   readonly viewerCluster: string
   readonly viewerTenant: string | null
   /**
-   * Name of the credential that the client showed: the same at every node of its cluster. Null where nodes ask for none, and for the program of a node.
-   * Reading it throws, and the call ends with 403, for a client of another cluster or one that no node proves.
+   * Name of the credential that the client showed: the same at every node of its cluster. Null
+   * where nodes ask for none, and for the program of a node. Reading it throws, and the call ends
+   * with 403, for a client of another cluster or one that no node proves.
    */
   readonly credential: string | null
   /** The same with the cluster before it, if that is another: `emea/pages`. */
   readonly identity: string | null
-  /** Whether the caller may change what discovery shows: it presented the admin's token, or is the node itself. */
+  /**
+   * Whether the caller may change what discovery shows: it presented the admin's token, or is the
+   * node itself.
+   */
   readonly isAdmin: boolean
 }
 
@@ -33,14 +37,20 @@ export interface Call {
   readonly deadlineMs: number
   /** Milliseconds left until the deadline. */
   remainingMs(): number
-  /** Aborts when the deadline passes, the caller disconnects, or another command of the request fails. Created when first read. */
+  /**
+   * Aborts when the deadline passes, the caller disconnects, or another command of the request
+   * fails. Created when first read.
+   */
   readonly signal: AbortSignal
   /**
-   * Sends a partial result to a caller that follows the call; others get the result only. Resolves when there is room for the next part, and rejects when
-   * nobody wants more.
+   * Sends a partial result to a caller that follows the call; others get the result only. Resolves
+   * when there is room for the next part, and rejects when nobody wants more.
    */
   report(part: unknown): Promise<void>
-  /** Reports to a caller that follows the call how far the work is. @param percent 0 to 100 */
+  /**
+   * Reports to a caller that follows the call how far the work is.
+   * @param percent 0 to 100
+   */
   progress(percent: number, step?: string): void
 }
 

@@ -1,6 +1,7 @@
 /**
- * rpc: functions and the requests that run them. The registry holds the functions of this node and explains why one does not qualify. The executor
- * turns a request into levels of commands, runs them and answers. Knows no connections. Start at execution/executor.ts.
+ * rpc: functions and the requests that run them. The registry holds the functions of this node and
+ * explains why one does not qualify. The executor turns a request into levels of commands, runs
+ * them and answers. Knows no connections. Start at execution/executor.ts.
  */
 
 export { type Abortable, type Call, type Caller, RunningCall, unfollowed } from './call.ts'

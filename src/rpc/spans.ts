@@ -1,4 +1,7 @@
-/** The spans of calls, with names and attributes of the OpenTelemetry conventions where they exist. Created only for work that is traced. */
+/**
+ * The spans of calls, with names and attributes of the OpenTelemetry conventions where they exist.
+ * Created only for work that is traced.
+ */
 import {
   isThenable,
   type SpanAttributes,
@@ -35,7 +38,10 @@ export function requestSpan(tracer: Tracer, { cmds, trace, u }: RpcRequest): Tra
   })
 }
 
-/** A command of a request. @param links to the commands whose results it uses */
+/**
+ * A command of a request.
+ * @param links to the commands whose results it uses
+ */
 export function commandSpan(
   request: TraceSpan,
   { fun, name }: Command,
@@ -142,7 +148,10 @@ function failed(span: TraceSpan, error: unknown): void {
   span.end()
 }
 
-/** Answers a request and ends its span. If the caller requested reports, the answer contains those of every node. */
+/**
+ * Answers a request and ends its span. If the caller requested reports, the answer contains those
+ * of every node.
+ */
 export function respondTraced(
   span: TraceSpan,
   respond: (text: string) => void,

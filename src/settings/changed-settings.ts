@@ -1,4 +1,6 @@
-/** What is different in settings that were read again, and what of it a node takes up while it runs. */
+/**
+ * What is different in settings that were read again, and what of it a node takes up while it runs.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { snakeCase } from './report.ts'
 import { type RoutingSettings, routingSettingNames } from './routing-settings.ts'

@@ -2,7 +2,10 @@
 import { keyIn, type Place } from './report.ts'
 import type { Settings } from './schema.ts'
 
-/** Rejects credentials that contradict each other, and warns where a node is more open than its settings suggest. */
+/**
+ * Rejects credentials that contradict each other, and warns where a node is more open than its
+ * settings suggest.
+ */
 export function checkCredentials(settings: Settings, place: Place): void {
   checkPeerSecrets(settings, place)
   checkPeerAdmission(settings, place)
@@ -64,7 +67,10 @@ function asksClientsForCredentials({
   return tlsRequireClientCert || Object.keys({ ...apiKeys, ...authTokens }).length > 0
 }
 
-/** The first setting with a credential that `token_rights` does not limit. Only those admit nodes. The names in a token file can change. */
+/**
+ * The first setting with a credential that `token_rights` does not limit. Only those admit nodes.
+ * The names in a token file can change.
+ */
 function unlimitedCredentials({
   apiKeys,
   authTokenFile,
@@ -124,8 +130,8 @@ function hasReaders(settings: Settings): boolean {
 }
 
 /**
- * The entries that limit what a token may do in the fabric. One that has only a role says what its holder may do with the monitoring service, and
- * leaves the rest as it is.
+ * The entries that limit what a token may do in the fabric. One that has only a role says what its
+ * holder may do with the monitoring service, and leaves the rest as it is.
  */
 export function fabricLimits<T extends Partial<Settings['tokenRights'][string]>>(
   tokenRights: Readonly<Record<string, T>>,

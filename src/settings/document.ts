@@ -1,4 +1,6 @@
-/** Settings as text: TOML or JSON, parsed into a document that knows the line of each of its values. */
+/**
+ * Settings as text: TOML or JSON, parsed into a document that knows the line of each of its values.
+ */
 import { parse as parseToml, TomlError } from 'smol-toml'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
 import { type Fields, isObject } from './kinds.ts'
@@ -64,7 +66,10 @@ function tryToml(text: string): unknown {
   }
 }
 
-/** The parser's own error is not handed on as the cause: it quotes the text, secrets included, and would be printed with this one. */
+/**
+ * The parser's own error is not handed on as the cause: it quotes the text, secrets included, and
+ * would be printed with this one.
+ */
 function syntaxError(
   {
     message,
@@ -93,7 +98,10 @@ function syntaxError(
   )
 }
 
-/** The settings of a document: at its top, or in its table `mpreg`. What may be a setting outside of that is reported as a problem. */
+/**
+ * The settings of a document: at its top, or in its table `mpreg`. What may be a setting outside of
+ * that is reported as a problem.
+ */
 export function settingsTable({ value, place }: SettingsText, settings: Fields): SettingsText {
   if (!isObject(value)) return { value, place }
   if (!Object.hasOwn(value, 'mpreg')) {

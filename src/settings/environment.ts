@@ -1,4 +1,7 @@
-/** Settings from environment variables. Their names and values are texts, which become what a settings file would have. */
+/**
+ * Settings from environment variables. Their names and values are texts, which become what a
+ * settings file would have.
+ */
 import { resolve } from 'node:path'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
 import { nearestName } from '../telemetry/index.ts'
@@ -8,13 +11,17 @@ import { camelCase, Place, quote } from './report.ts'
 import { type SettingsInput, settingFields } from './schema.ts'
 import { isOtherVariable, type SettingVariable, settingVariables } from './variables.ts'
 
-/** Before the name of a setting. Images and units give their defaults so: a variable without it would win over the file of the user. */
+/**
+ * Before the name of a setting. Images and units give their defaults so: a variable without it
+ * would win over the file of the user.
+ */
 export const DEFAULTS = 'MPREG_DEFAULTS__'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
 /**
- * The settings that environment variables give, for a program to use as it likes: `createNode({ port: 7400, ...settingsFromEnvironment() })`.
+ * The settings that environment variables give, for a program to use as it likes: `createNode({
+ * port: 7400, ...settingsFromEnvironment() })`.
  *
  * A variable that may be a mistyped setting is reported as a warning of the process.
  *
@@ -43,7 +50,9 @@ export interface GivenByEnvironment {
   readonly warnings: readonly string[]
 }
 
-/** An empty variable counts as not set: Compose files pass on variables that their user has not set. */
+/**
+ * An empty variable counts as not set: Compose files pass on variables that their user has not set.
+ */
 export function givenByEnvironment(environment: Environment): GivenByEnvironment {
   const texts = Object.entries(environment)
     .map(([name, text = '']) => [name, text.trim()] as const)

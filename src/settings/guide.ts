@@ -109,7 +109,10 @@ export function renderSettingsGuide(): string {
   return `${[introduction.trim(), ...parts].join('\n\n')}\n`
 }
 
-/** A table for each object within a setting, the outer ones first; what was shown already is only referred to. */
+/**
+ * A table for each object within a setting, the outer ones first; what was shown already is only
+ * referred to.
+ */
 function structureTables(path: string, { kind }: AnySetting, shown: Map<Fields, string>): string[] {
   if (kind.fields === undefined) return []
   const same = shown.get(kind.fields)

@@ -1,9 +1,11 @@
 /**
- * Settings: one table (schema.ts) from which the types, the checks, the command-line options and the guide follow.
+ * Settings: one table (schema.ts) from which the types, the checks, the command-line options and
+ * the guide follow.
  *
- * Start reading at schema.ts. {@link operatorSettings} reads a file, the environment and options, {@link resolveSettings} takes what code gives; both
- * return complete, normalised settings or throw one {@link SettingsError} that names every problem. {@link readRoutingSettings} reads what a node can take up
- * while it runs.
+ * Start reading at schema.ts. {@link operatorSettings} reads a file, the environment and options,
+ * {@link resolveSettings} takes what code gives; both return complete, normalised settings or throw
+ * one {@link SettingsError} that names every problem. {@link readRoutingSettings} reads what a node
+ * can take up while it runs.
  */
 
 export { type ChangedSettings, changedSettings } from './changed-settings.ts'

@@ -1,9 +1,10 @@
 /**
- * Kinds of values a setting can have: what is accepted, how it is normalised, how it reads in the documentation.
+ * Kinds of values a setting can have: what is accepted, how it is normalised, how it reads in the
+ * documentation.
  *
- * A kind is built from smaller ones: `nullable(list(string()))`, `record(object({ ... }))`. Nothing is ever converted: the string
- * `"8080"` is not a port. Two kindnesses only: where a list is expected one item may stand for a list of one, and null stands for
- * "not given".
+ * A kind is built from smaller ones: `nullable(list(string()))`, `record(object({ ... }))`. Nothing
+ * is ever converted: the string `"8080"` is not a port. Two kindnesses only: where a list is
+ * expected one item may stand for a list of one, and null stands for "not given".
  */
 import { isIP } from 'node:net'
 import { type CamelCase, listedNames, looksLikeMilliseconds } from '../base/index.ts'
@@ -16,7 +17,10 @@ export interface Kind<Value, Input = Value> {
   readonly unit?: string
   /** Whether null is a value of its own here. */
   readonly nullable?: boolean
-  /** Whether it holds something that is never shown; then not even a value of a wrong type is quoted. */
+  /**
+   * Whether it holds something that is never shown; then not even a value of a wrong type is
+   * quoted.
+   */
   readonly secret?: boolean
   /** Whether several values may be given: on the command line, by repeating the option. */
   readonly repeatable?: boolean
@@ -26,13 +30,22 @@ export interface Kind<Value, Input = Value> {
   readonly isPath?: boolean
   /** The fields, where the value is an object. */
   readonly fields?: Fields
-  /** Whether these fields are the whole value: it is neither a list of such objects, nor do they stand under names of the operator's choice. */
+  /**
+   * Whether these fields are the whole value: it is neither a list of such objects, nor do they
+   * stand under names of the operator's choice.
+   */
   readonly isTable?: boolean
   /** The value, or undefined after the problem was reported to `place`. */
   check(raw: unknown, place: Place): Value | undefined
-  /** The value as a settings file would have it, for display: secrets masked, keys in snake_case, undefined for what no file can hold. */
+  /**
+   * The value as a settings file would have it, for display: secrets masked, keys in snake_case,
+   * undefined for what no file can hold.
+   */
   show(value: Value): unknown
-  /** What stands for "not given", where the kind has such a value: null, false, an empty list or object. */
+  /**
+   * What stands for "not given", where the kind has such a value: null, false, an empty list or
+   * object.
+   */
   readonly none?: Value
   /** Never present; carries the type that code may give. */
   readonly accepts?: Input
@@ -67,7 +80,10 @@ type RequiredKeys<F extends Fields> = {
 }[keyof F]
 type InputOf<S> = S extends Setting<infer _Value, infer Input> ? Input : never
 
-/** What code may give for fields that all have a default. Editors find the help of each where its field is declared. */
+/**
+ * What code may give for fields that all have a default. Editors find the help of each where its
+ * field is declared.
+ */
 export type Optional<F extends Fields> = {
   readonly [K in keyof F]?: InputOf<F[K]> | null | undefined
 }
@@ -120,7 +136,10 @@ export function text(): Kind<string> {
   return refine(string(), (value, place) => value.trim() || place.badValue('must not be blank'))
 }
 
-/** A file or folder, `~` replaced by the user's home. In a file a relative path begins at the folder of that file. */
+/**
+ * A file or folder, `~` replaced by the user's home. In a file a relative path begins at the folder
+ * of that file.
+ */
 export function path(): Kind<string> {
   const expanded = refine(text(), (value, place) => {
     try {
@@ -313,7 +332,10 @@ export function oneOfElse<const Choice extends string>(
   }
 }
 
-/** `scheme://host:port` with one of the schemes. Where it is shown, user name, password and query are hidden. */
+/**
+ * `scheme://host:port` with one of the schemes. Where it is shown, user name, password and query
+ * are hidden.
+ */
 export function url(...schemes: readonly string[]): Kind<string> {
   const name = `a URL (${schemes.join(', ')})`
   const show = (value: string): string =>
@@ -333,7 +355,10 @@ export function url(...schemes: readonly string[]): Kind<string> {
   })
 }
 
-/** A URL that may be logged: its query is hidden, and a password in it is an error that names the right place. */
+/**
+ * A URL that may be logged: its query is hidden, and a password in it is an error that names the
+ * right place.
+ */
 export function openUrl(insteadOfPassword: string, ...schemes: readonly string[]): Kind<string> {
   return refine(url(...schemes), (value, place) => {
     const { password, username } = new URL(value)
@@ -363,7 +388,10 @@ export function nullable<Value, Input>(kind: Kind<Value, Input>): Kind<Value | n
   }
 }
 
-/** Items of one kind; a single item may stand for a list of one, and a text for several, separated by commas. Repeated items are kept once. */
+/**
+ * Items of one kind; a single item may stand for a list of one, and a text for several, separated
+ * by commas. Repeated items are kept once.
+ */
 export function list<Value, Input>(
   item: Kind<Value, Input>,
 ): Kind<readonly Value[], Input | readonly Input[]> {
@@ -419,7 +447,10 @@ export function record<Value, Input>(
   }
 }
 
-/** Named fields, camelCase in code and snake_case in a file. Code may give those of wire records as they travel, too. */
+/**
+ * Named fields, camelCase in code and snake_case in a file. Code may give those of wire records as
+ * they travel, too.
+ */
 export function object<const F extends Fields>(
   fields: F,
 ): Kind<Resolved<F>, Given<F> | Given<InCamelCase<F>>> {
@@ -465,7 +496,10 @@ function codeOnly(place: Place, expected: string, raw: unknown): undefined {
   return place.problem('settings_code_only', 'can only be given in code, not in a file')
 }
 
-/** The same kind, its value replaced by what `change` makes of it (undefined: refused, after a report). */
+/**
+ * The same kind, its value replaced by what `change` makes of it (undefined: refused, after a
+ * report).
+ */
 export function refine<Value, Input, Refined = Value>(
   kind: Kind<Value, Input>,
   change: (value: Value, place: Place) => Refined | undefined,

@@ -1,4 +1,7 @@
-/** Settings given one by one, as texts, by options or environment variables: they are laid over those of a document. */
+/**
+ * Settings given one by one, as texts, by options or environment variables: they are laid over
+ * those of a document.
+ */
 import type { SettingsText } from './document.ts'
 import { type AnyKind, isObject } from './kinds.ts'
 import type { GiverOf, SettingsProblem } from './report.ts'
@@ -30,7 +33,10 @@ export function overlaid(
   }
 }
 
-/** A number where the setting is one and the text too; everything else is left to the check, which says what was expected. */
+/**
+ * A number where the setting is one and the text too; everything else is left to the check, which
+ * says what was expected.
+ */
 export function valueOfText({ name }: AnyKind, text: unknown): unknown {
   const isNumeric = /^an? (integer|number)/.test(name)
   return isNumeric && typeof text === 'string' && /^-?\d+(\.\d+)?$/.test(text.trim())

@@ -1,5 +1,6 @@
 /**
- * Settings from a file: TOML (`.toml`, `.tml`) or JSON (`.json`), keys in snake_case, at the top or in a table `mpreg`.
+ * Settings from a file: TOML (`.toml`, `.tml`) or JSON (`.json`), keys in snake_case, at the top or
+ * in a table `mpreg`.
  */
 import { extname } from 'node:path'
 import { FileError, readTextFileSync } from '../files/index.ts'
@@ -14,7 +15,10 @@ const formats: Readonly<Record<string, SettingsFormat>> = {
   '.json': 'json',
 }
 
-/** What a file has, still unchecked. @throws SettingsError if it can not be read */
+/**
+ * What a file has, still unchecked.
+ * @throws SettingsError if it can not be read
+ */
 export function readSettingsFile(path: string): SettingsText {
   const extension = extname(path)
   const format = formats[extension.toLowerCase()]

@@ -1,6 +1,7 @@
 /**
- * Names of functions, clusters and namespaces in settings. Where a list may have patterns, `*` stands for any characters; where it may not, one is
- * refused: taken literally it would match nothing, and what it should guard would stand open.
+ * Names of functions, clusters and namespaces in settings. Where a list may have patterns, `*`
+ * stands for any characters; where it may not, one is refused: taken literally it would match
+ * nothing, and what it should guard would stand open.
  */
 import { hasWildcard, nameEntryFault } from '../base/index.ts'
 import { type Kind, list, record, refine, text } from './kinds.ts'
@@ -33,7 +34,10 @@ export function exactName(): Kind<string> {
   return refine(text(), (name, place) => (hasWildcard(name) ? refuseWildcard(name, place) : name))
 }
 
-/** Namespaces, each with everything below it: `bank.*` is the same as `bank`, and `*` as no list, which stands for all. */
+/**
+ * Namespaces, each with everything below it: `bank.*` is the same as `bank`, and `*` as no list,
+ * which stands for all.
+ */
 export function namespaces(): ReturnType<typeof list<string, string>> {
   const each = refine(text(), (entry, place) => {
     const name = entry.replace(/\.[*#]$/, '')

@@ -1,4 +1,7 @@
-/** The settings of a node that an operator starts. Options win over the environment, that over the file, and that over the defaults. */
+/**
+ * The settings of a node that an operator starts. Options win over the environment, that over the
+ * file, and that over the defaults.
+ */
 import { memberAt } from '../base/index.ts'
 import { DEFAULTS, type Environment, givenByEnvironment } from './environment.ts'
 import { isObject } from './kinds.ts'
@@ -17,7 +20,9 @@ export interface OperatorInput {
 }
 
 export interface OperatorSettings extends ResolvedSettings {
-  /** Settings that options or variables gave, as a file names them: the file can not change them. */
+  /**
+   * Settings that options or variables gave, as a file names them: the file can not change them.
+   */
   readonly givenApart: ReadonlySet<string>
   readonly originOf: SettingOrigin
   /** Every setting that a file can have, with where its value comes from. */
@@ -28,7 +33,10 @@ export interface OperatorSettings extends ResolvedSettings {
 
 export interface ReadAgain {
   readonly file: string
-  /** The settings as the file is now. @throws SettingsError naming every problem, and where it is */
+  /**
+   * The settings as the file is now.
+   * @throws SettingsError naming every problem, and where it is
+   */
   read(): OperatorSettings
 }
 
@@ -68,7 +76,10 @@ export function operatorSettings(
   }
 }
 
-/** Whether a document has a value there, or one that leaves no room for it, such as null in the place of a table. */
+/**
+ * Whether a document has a value there, or one that leaves no room for it, such as null in the
+ * place of a table.
+ */
 function isGiven(document: unknown, [key = '', ...rest]: readonly string[]): boolean {
   if (!isObject(document)) return document !== undefined
   return key in document && (rest.length === 0 || isGiven(document[key], rest))

@@ -1,5 +1,6 @@
 /**
- * The command-line options of `mpreg server start`, as far as they are settings. Declared with the settings, printed and parsed here.
+ * The command-line options of `mpreg server start`, as far as they are settings. Declared with the
+ * settings, printed and parsed here.
  */
 import { listedNames } from '../base/index.ts'
 import type { AnyKind, Fields } from './kinds.ts'
@@ -25,18 +26,24 @@ interface Declared {
   /** Where the value goes in the settings: `['persistence_config', 'mode']`. */
   readonly path: readonly string[]
   readonly kind: AnyKind
-  /** Value of the option when it is not given, where that differs from the setting's own default. */
+  /**
+   * Value of the option when it is not given, where that differs from the setting's own default.
+   */
   readonly flagDefault: string | undefined
 }
 
-/** All options in the order of the settings; a switch that is on by default comes with its `--no-` form. */
+/**
+ * All options in the order of the settings; a switch that is on by default comes with its `--no-`
+ * form.
+ */
 export function serverStartOptions(): readonly StartOption[] {
   return declared(settingFields, []).map(({ option }) => option)
 }
 
 /**
- * The settings that parsed options stand for. `values`: by attribute, texts for options with a value (a list of them for a repeatable
- * one), booleans for switches; missing where the option was not given. Texts of numeric settings become numbers when they are numbers.
+ * The settings that parsed options stand for. `values`: by attribute, texts for options with a
+ * value (a list of them for a repeatable one), booleans for switches; missing where the option was
+ * not given. Texts of numeric settings become numbers when they are numbers.
  */
 export function givenByOptions(values: Readonly<Record<string, unknown>>): readonly GivenSetting[] {
   return declared(settingFields, []).flatMap(({ option, path, kind }) => {
@@ -50,7 +57,10 @@ export function givenByOptions(values: Readonly<Record<string, unknown>>): reado
   })
 }
 
-/** What options stand for where nothing was given, as far as it differs from the default of the setting. */
+/**
+ * What options stand for where nothing was given, as far as it differs from the default of the
+ * setting.
+ */
 export function optionDefaults(): unknown {
   const differing = declared(settingFields, []).filter(
     ({ flagDefault }) => flagDefault !== undefined,
@@ -73,7 +83,10 @@ export function problemsOfOptions({ problems }: SettingsError): string[] {
   })
 }
 
-/** What sets a setting that has no option, or one of another name. @param option such as `--log-level` */
+/**
+ * What sets a setting that has no option, or one of another name.
+ * @param option such as `--log-level`
+ */
 export function adviceOnOption(option: string): string | undefined {
   const key = option
     .replace(/^--(?:no-)?/, '')

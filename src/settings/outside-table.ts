@@ -1,6 +1,7 @@
 /**
- * What stands outside the table `mpreg` of a settings file. Other programs may share the file. But a setting that slipped out of the table would have
- * no effect, and without its `auth_tokens` a node is open to everyone: so whatever may be one is refused.
+ * What stands outside the table `mpreg` of a settings file. Other programs may share the file. But
+ * a setting that slipped out of the table would have no effect, and without its `auth_tokens` a
+ * node is open to everyone: so whatever may be one is refused.
  */
 import { printable } from '../base/index.ts'
 import { editDistance } from '../telemetry/index.ts'
@@ -31,7 +32,9 @@ export function checkOutsideTable(
     )
 }
 
-/** In the table of another program, only settings that guard a node are taken for misplaced ones. */
+/**
+ * In the table of another program, only settings that guard a node are taken for misplaced ones.
+ */
 function refuseGuards(
   table: Readonly<Record<string, unknown>>,
   place: Place,
@@ -45,7 +48,9 @@ function refuseGuards(
 
 const UNKNOWN_TABLE = 'unknown table, did you mean "mpreg"?'
 
-/** The key of the table that was to be `mpreg`, in a file without that; it is reported as a problem. */
+/**
+ * The key of the table that was to be `mpreg`, in a file without that; it is reported as a problem.
+ */
 export function misspeltTable(
   document: Readonly<Record<string, unknown>>,
   place: Place,
@@ -68,7 +73,10 @@ function refuse(place: Place, setting: string): undefined {
   )
 }
 
-/** The setting that a key equals or resembles; of those that guard the node the last word is enough, such as `tokens`. */
+/**
+ * The setting that a key equals or resembles; of those that guard the node the last word is enough,
+ * such as `tokens`.
+ */
 function settingMeant(key: string, settings: Fields): string | undefined {
   const given = spelled(key)
   const names = Object.keys(settings).map(snakeCase)
@@ -91,7 +99,10 @@ function spelled(key: string): string {
   return key.toLowerCase().replace(/[^a-z0-9]/g, '')
 }
 
-/** Two letters that changed places are two. Where no table is `mpreg`, an unknown one is a mistake in any case. */
+/**
+ * Two letters that changed places are two. Where no table is `mpreg`, an unknown one is a mistake
+ * in any case.
+ */
 const SLIPS = 2
 /** Words of this length are near many others. */
 const SHORT = 4

@@ -1,6 +1,7 @@
 /**
- * Paths in a settings file begin at the folder of the file, wherever the node is started. Where only the current folder has what is named, that is
- * taken, with a warning: a node must not begin with an empty database because its old one stands elsewhere.
+ * Paths in a settings file begin at the folder of the file, wherever the node is started. Where
+ * only the current folder has what is named, that is taken, with a warning: a node must not begin
+ * with an empty database because its old one stands elsewhere.
  */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'

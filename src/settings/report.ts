@@ -1,5 +1,6 @@
 /**
- * Problems found while reading settings: where, what, and what to do. They are collected, so that one start shows all of them.
+ * Problems found while reading settings: where, what, and what to do. They are collected, so that
+ * one start shows all of them.
  */
 import { snakeCase } from '../base/index.ts'
 import { nearestName } from '../telemetry/index.ts'
@@ -17,13 +18,22 @@ export type SettingsProblemCode =
 
 export interface SettingsProblem {
   readonly code: SettingsProblemCode
-  /** Path of the setting as it was written: `federation_config.explicit_bridges[0].remote_cluster_id`; empty for the document itself. */
+  /**
+   * Path of the setting as it was written:
+   * `federation_config.explicit_bridges[0].remote_cluster_id`; empty for the document itself.
+   */
   readonly key: string
   /** One sentence without the key. */
   readonly message: string
-  /** Line of the file it stands in, from 1; absent where there is no file, or the problem is of the whole of it. */
+  /**
+   * Line of the file it stands in, from 1; absent where there is no file, or the problem is of the
+   * whole of it.
+   */
   readonly line?: number
-  /** The option or environment variable that gave the value, with the place in it: `--port`, `MPREG_AUTH_TOKENS.ops`. Absent for what a file or code gave. */
+  /**
+   * The option or environment variable that gave the value, with the place in it: `--port`,
+   * `MPREG_AUTH_TOKENS.ops`. Absent for what a file or code gave.
+   */
   readonly givenBy?: string
 }
 
@@ -69,10 +79,16 @@ export function camelCase(key: string): string {
 /** Names and indexes that lead to a value. */
 export type Path = readonly (string | number)[]
 
-/** The line a value stands in, or the innermost one around it that is there; undefined for the document itself. */
+/**
+ * The line a value stands in, or the innermost one around it that is there; undefined for the
+ * document itself.
+ */
 export type Locator = (path: Path) => number | undefined
 
-/** A setting's name as whoever gave the settings writes it; keys that already are snake_case, as those of wire records are, stay as they are. */
+/**
+ * A setting's name as whoever gave the settings writes it; keys that already are snake_case, as
+ * those of wire records are, stay as they are.
+ */
 export function keyIn({ style }: Place, key: string): string {
   return style === 'file' ? snakeCase(key) : key
 }
@@ -87,7 +103,10 @@ interface Findings {
   readonly giverOf: GiverOf
 }
 
-/** One place within the settings; what is wrong there is reported through it. The reporting methods return `undefined`: "no value". */
+/**
+ * One place within the settings; what is wrong there is reported through it. The reporting methods
+ * return `undefined`: "no value".
+ */
 export class Place {
   readonly style: KeyStyle
   readonly key: string
@@ -135,7 +154,10 @@ export class Place {
     return { givenBy, line: givenBy === undefined ? this.#findings.locate(this.#path) : undefined }
   }
 
-  /** The same place, with some values below it given by options or variables. `giverOf` gets their path from here. */
+  /**
+   * The same place, with some values below it given by options or variables. `giverOf` gets their
+   * path from here.
+   */
   givenApart(giverOf: GiverOf): Place {
     const findings = {
       ...this.#findings,

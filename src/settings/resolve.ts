@@ -1,5 +1,6 @@
 /**
- * From what was given to the settings a node runs with: checks, defaults, and the rules that concern several settings at once.
+ * From what was given to the settings a node runs with: checks, defaults, and the rules that
+ * concern several settings at once.
  */
 import { isEncryptedUrl } from '../base/index.ts'
 import { createLogScopes, type LogScopes } from '../telemetry/index.ts'
@@ -43,7 +44,10 @@ export function resolveSettings(
   return resolveGiven(input, new Place('code'), options)
 }
 
-/** Settings from anywhere. `place` is where they stand in their document, `source` its name in errors and warnings. */
+/**
+ * Settings from anywhere. `place` is where they stand in their document, `source` its name in
+ * errors and warnings.
+ */
 export function resolveGiven(
   given: unknown,
   place: Place,
@@ -89,8 +93,8 @@ function settle(checked: Settings, place: Place): Settings {
 }
 
 /**
- * In TOML all lines below `[auth_tokens]` are tokens, settings that follow included: `log_level = "DEBUG"` would admit whoever says DEBUG. Names of one
- * word, such as `peers`, may be meant.
+ * In TOML all lines below `[auth_tokens]` are tokens, settings that follow included: `log_level =
+ * "DEBUG"` would admit whoever says DEBUG. Names of one word, such as `peers`, may be meant.
  */
 function checkCredentialNames(checked: Settings, place: Place): void {
   for (const [key, { kind }] of Object.entries<AnySetting>(settingFields)) {
@@ -107,7 +111,9 @@ function checkCredentialNames(checked: Settings, place: Place): void {
   }
 }
 
-/** What a federation demands must be what the node does: a demand that nothing enforces is refused. */
+/**
+ * What a federation demands must be what the node does: a demand that nothing enforces is refused.
+ */
 function checkFederationDemands(
   { federationConfig: config, listen, tlsOnly, tlsRequireClientCert, tlsVerifyPeers }: Settings,
   place: Place,
@@ -233,7 +239,10 @@ function missingSubsystemWarnings(
   })
 }
 
-/** Settings that ask for something: switching off what is not there anyway is no reason for a warning. */
+/**
+ * Settings that ask for something: switching off what is not there anyway is no reason for a
+ * warning.
+ */
 function changedKeys(checked: Settings, subsystem: Subsystem): (keyof Settings)[] {
   const keys = Object.keys(sections[subsystem].fields) as (keyof Settings)[]
   return keys.filter(

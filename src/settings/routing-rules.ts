@@ -7,7 +7,8 @@ type AreaPolicySetting = NonNullable<Settings['fabricLinkStateAreaPolicy']>
 type KeyRegistrySetting = NonNullable<Settings['fabricRouteKeyRegistry']>
 
 /**
- * A hierarchy of areas must not lead back to where it began, and filters must be of areas that are named anywhere else.
+ * A hierarchy of areas must not lead back to where it began, and filters must be of areas that are
+ * named anywhere else.
  * @param linkStateArea the area of the node itself
  */
 export function checkAreaPolicy(
@@ -49,7 +50,10 @@ export function checkAreaPolicy(
   })
 }
 
-/** The areas from one up to where it comes round again; undefined when it does not, or not to this one. */
+/**
+ * The areas from one up to where it comes round again; undefined when it does not, or not to this
+ * one.
+ */
 function cycleFrom(area: string, parents: Readonly<Record<string, string>>): string[] | undefined {
   const path = [area]
   for (
@@ -120,7 +124,10 @@ interface SecurityWarning {
   readonly warning: string
 }
 
-/** Settings that do not do what they seem to. @param nameOf a setting as it was written */
+/**
+ * Settings that do not do what they seem to.
+ * @param nameOf a setting as it was written
+ */
 export function securityWarnings(
   settings: Settings,
   nameOf: (key: keyof Settings) => string,

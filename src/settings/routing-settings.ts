@@ -1,8 +1,10 @@
 /**
- * Routing settings that a node takes up while it runs: policies, stability, tags, link costs, signatures, keys, areas.
+ * Routing settings that a node takes up while it runs: policies, stability, tags, link costs,
+ * signatures, keys, areas.
  *
- * A document is taken whole or not at all. What it does not mention stays as it is; what it gives as null, or names in its list `clear` (TOML has
- * no null), goes back to its default. The settings file of the node itself will do as well: its other settings are left alone.
+ * A document is taken whole or not at all. What it does not mention stays as it is; what it gives
+ * as null, or names in its list `clear` (TOML has no null), goes back to its default. The settings
+ * file of the node itself will do as well: its other settings are left alone.
  */
 import { parseSettings, type SettingsFormat, settingsTable } from './document.ts'
 import { checkFields, isObject, list, oneOf } from './kinds.ts'
@@ -40,9 +42,15 @@ export interface RoutingSettingsRead {
 export interface RoutingSettingsOptions {
   /** Name of the file, for errors and warnings. */
   readonly source?: string
-  /** What the node runs with: of its other settings only those that the document would change are worth a warning. */
+  /**
+   * What the node runs with: of its other settings only those that the document would change are
+   * worth a warning.
+   */
   readonly running?: Settings
-  /** Settings that an option or the environment gave, as a file names them: the document does not change them. */
+  /**
+   * Settings that an option or the environment gave, as a file names them: the document does not
+   * change them.
+   */
   readonly held?: ReadonlySet<string>
 }
 

@@ -1,9 +1,10 @@
 /**
  * Every setting of a node, declared once: kind, default, one line of help, command-line option.
  *
- * Keys are camelCase here and in code, snake_case of the same in a file. The types {@link Settings} and {@link SettingsInput}, the
- * checks, the options of `mpreg server start` and the settings guide all follow from this table; to add a setting, add a line. A
- * section is a subsystem: a node that was built without it warns about settings that would have no effect.
+ * Keys are camelCase here and in code, snake_case of the same in a file. The types {@link Settings}
+ * and {@link SettingsInput}, the checks, the options of `mpreg server start` and the settings guide
+ * all follow from this table; to add a setting, add a line. A section is a subsystem: a node that
+ * was built without it warns about settings that would have no effect.
  */
 import { logLevels } from '../telemetry/index.ts'
 import {
@@ -65,7 +66,9 @@ import {
 
 const MIB = 1024 * 1024
 
-/** Called with the allocated port; may be asynchronous. Its failure is logged and changes nothing. */
+/**
+ * Called with the allocated port; may be asynchronous. Its failure is logged and changes nothing.
+ */
 export type PortCallback = (port: number) => void | Promise<void>
 
 const nodeUrls = list(url('ws', 'wss', 'tcp', 'tcps'))
@@ -834,7 +837,10 @@ export const settingFields = {
 /** A node's settings as it runs with them: complete, checked, normalised. */
 export interface Settings extends Resolved<typeof settingFields> {}
 
-/** What code gives to create a node: any part of the settings. Undefined and null mean "the default". */
+/**
+ * What code gives to create a node: any part of the settings. Undefined and null mean "the
+ * default".
+ */
 export interface SettingsInput extends Optional<typeof settingFields> {}
 
 export type FederationConfig = Settings['federationConfig']

@@ -1,4 +1,7 @@
-/** The settings of a node as people read them: each with where its value comes from, and what differs between nodes. */
+/**
+ * The settings of a node as people read them: each with where its value comes from, and what
+ * differs between nodes.
+ */
 import { memberAt } from '../base/index.ts'
 import { settingsDocument } from './resolve.ts'
 import type { Settings } from './schema.ts'
@@ -40,7 +43,10 @@ const OF_ITS_OWN: ReadonlySet<string> = new Set([
   'resources',
 ])
 
-/** Whether each node has a value of its own by nature: its name, its addresses, and the places of its files. */
+/**
+ * Whether each node has a value of its own by nature: its name, its addresses, and the places of
+ * its files.
+ */
 export function differsByNature(setting: string): boolean {
   return OF_ITS_OWN.has(setting) || /(?:^|[._])(?:dir|files?|host|port|urls)$/.test(setting)
 }

@@ -1,7 +1,9 @@
 /**
- * Settings that are structures: federation, persistence, route and link-state policies, namespace rules, credentials.
+ * Settings that are structures: federation, persistence, route and link-state policies, namespace
+ * rules, credentials.
  *
- * Records that also travel between nodes (namespace rules, route keys) have the snake_case keys of the wire in code as well.
+ * Records that also travel between nodes (namespace rules, route keys) have the snake_case keys of
+ * the wire in code as well.
  */
 
 import { type NotifierConfig, NotifierConfigError, readNotifierConfig } from '../telemetry/index.ts'
@@ -136,7 +138,10 @@ export const strictIsolation = defaultsOf(federation)
 
 const dnsPeerUrl = url('ws', 'wss', 'tcp', 'tcps', 'dns+srv', 'dns+srv+wss', 'dns+ws', 'dns+wss')
 
-/** A node, or a name under which the DNS lists nodes. It is named as a node, which it is most of the time. */
+/**
+ * A node, or a name under which the DNS lists nodes. It is named as a node, which it is most of the
+ * time.
+ */
 export const peerUrl = refine(
   { ...dnsPeerUrl, name: url('ws', 'wss', 'tcp', 'tcps').name },
   (value, place) => {
@@ -447,7 +452,10 @@ export const routeKeyRegistry = object({
   clusters: optional(byCluster(clusterKeys), 'Public keys by cluster.'),
 })
 
-/** Refreshes the registry of route keys from elsewhere. It is handed the registry, to write keys as those of the provider. */
+/**
+ * Refreshes the registry of route keys from elsewhere. It is handed the registry, to write keys as
+ * those of the provider.
+ */
 export interface RouteKeyProvider {
   refresh(registry: unknown): void | Promise<void>
 }
@@ -466,7 +474,10 @@ export function routeKeyProvider(): Kind<RouteKeyProvider, RouteKeyProvider | Ro
   }
 }
 
-/** Who gets alerts, in the form that the notifier reads: with the keys of the file. Code may use camelCase. */
+/**
+ * Who gets alerts, in the form that the notifier reads: with the keys of the file. Code may use
+ * camelCase.
+ */
 export function notifierConfig(): Kind<NotifierConfig | null, object> {
   return {
     name: 'an object: channels, routing_rules, escalation_policies, templates',
@@ -512,7 +523,10 @@ function inFileForm(value: unknown): unknown {
   )
 }
 
-/** What is known of the links to a neighbouring cluster besides what is measured. Names as in the announcements they end up in. */
+/**
+ * What is known of the links to a neighbouring cluster besides what is measured. Names as in the
+ * announcements they end up in.
+ */
 const linkCost = object({
   latency_ms: optional(
     nullable(number({ min: 0 }, 'milliseconds')),

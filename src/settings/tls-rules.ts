@@ -20,7 +20,9 @@ export function checkTls(settings: Settings, place: Place): void {
   checkNoPlainDial(settings, place)
 }
 
-/** A secure listener must never start without a certificate, and half a certificate is a mistake. */
+/**
+ * A secure listener must never start without a certificate, and half a certificate is a mistake.
+ */
 function checkCertificate(settings: Settings, place: Place): void {
   const { listen, tlsCertFile, tlsKeyFile, tlsOnly } = settings
   const cert = keyIn(place, 'tlsCertFile')

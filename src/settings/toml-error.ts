@@ -1,4 +1,7 @@
-/** A mistake in a TOML text in the words of whoever wrote the file. Of the text only names are quoted: a value may be a secret. */
+/**
+ * A mistake in a TOML text in the words of whoever wrote the file. Of the text only names are
+ * quoted: a value may be a secret.
+ */
 import { printable } from '../base/index.ts'
 
 const NOT_A_SETTING = 'a setting is written as name = value'

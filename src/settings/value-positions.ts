@@ -1,8 +1,9 @@
 /**
  * Where in its file a value stands.
  *
- * Parsers hand over values without positions, so the text is gone through once more when there is something to report. It was accepted by its
- * parser before; what is not understood here only makes a line less exact.
+ * Parsers hand over values without positions, so the text is gone through once more when there is
+ * something to report. It was accepted by its parser before; what is not understood here only makes
+ * a line less exact.
  */
 import { scanArray, scanObject } from '../wire/index.ts'
 import type { Locator, Path } from './report.ts'
@@ -33,7 +34,9 @@ export function locateInToml(text: string): Locator {
   return locator(text, (found) => new TomlScan(text, found).run())
 }
 
-/** Walks through a TOML text, and reports each table, key and value with the place where it begins. */
+/**
+ * Walks through a TOML text, and reports each table, key and value with the place where it begins.
+ */
 class TomlScan {
   readonly #text: string
   readonly #found: (path: Path, offset: number) => void
@@ -153,7 +156,10 @@ function unquoted(written: string): string {
   }
 }
 
-/** @param scan calls back with each value and where it begins; the last one counts for a value that is there twice */
+/**
+ * @param scan calls back with each value and where it begins; the last one counts for a value that
+ *   is there twice
+ */
 function locator(
   text: string,
   scan: (found: (path: Path, offset: number) => void) => void,

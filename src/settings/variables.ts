@@ -1,6 +1,6 @@
 /**
- * The environment variable of each setting. One rule gives all names: `MPREG_` and the name of the setting in capitals, and two underscores before
- * the field of a table.
+ * The environment variable of each setting. One rule gives all names: `MPREG_` and the name of the
+ * setting in capitals, and two underscores before the field of a table.
  */
 import type { AnyKind, Fields } from './kinds.ts'
 import { snakeCase } from './report.ts'
@@ -13,7 +13,10 @@ export interface SettingVariable {
   readonly kind: AnyKind
 }
 
-/** All of them, in the order of the settings. What only code can give has none, nor has a table besides those of its fields. */
+/**
+ * All of them, in the order of the settings. What only code can give has none, nor has a table
+ * besides those of its fields.
+ */
 export function settingVariables(
   fields: Fields = settingFields,
   above: readonly string[] = [],
@@ -53,7 +56,10 @@ export function isOtherVariable(name: string, text: string): boolean {
   return otherMeanings.has(name) || /^MPREG_(?:DEBUG|TEST)_/.test(name) || isServiceLink(name, text)
 }
 
-/** Kubernetes gives every container such variables for each service of its namespace: for one named `mpreg`, `MPREG_PORT=tcp://10.0.0.7:7400`. */
+/**
+ * Kubernetes gives every container such variables for each service of its namespace: for one named
+ * `mpreg`, `MPREG_PORT=tcp://10.0.0.7:7400`.
+ */
 function isServiceLink(name: string, text: string): boolean {
   return (
     /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?$/.test(name) ||

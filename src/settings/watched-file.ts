@@ -3,13 +3,19 @@ import { statSync } from 'node:fs'
 import { readTextFileSync } from '../files/index.ts'
 
 export interface WatchedFile {
-  /** Changes with the content, as far as the file system shows. @throws Error if the file is missing */
+  /**
+   * Changes with the content, as far as the file system shows.
+   * @throws Error if the file is missing
+   */
   version(): string
   /** @throws Error when it can not be read */
   read(): string
 }
 
-/** Nothing is kept open, so a file may be replaced by another of its name, as careful editors and deployments do. */
+/**
+ * Nothing is kept open, so a file may be replaced by another of its name, as careful editors and
+ * deployments do.
+ */
 export function watchedFile(path: string): WatchedFile {
   return {
     version() {

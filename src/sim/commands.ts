@@ -1,5 +1,6 @@
 /**
- * Commands for a simulated fabric, as text: the vocabulary of scenarios and of the explorer's plans.
+ * Commands for a simulated fabric, as text: the vocabulary of scenarios and of the explorer's
+ * plans.
  *
  *     start n1 · stop n1 · crash n1 [silent] · restart n1
  *     partition n0 n1 | n2 n3 · cut n0 n1 · heal · flap n0 n1
@@ -11,14 +12,20 @@ export class CommandError extends Error {
   override readonly name = 'CommandError'
 }
 
-/** The node a word such as `n3` names. @throws CommandError */
+/**
+ * The node a word such as `n3` names.
+ * @throws CommandError
+ */
 export function nodeIndex(word: string | undefined): number {
   const match = /^n(\d+)$/.exec(word ?? '')
   if (match === null) throw new CommandError(`expected a node such as n0, got '${word ?? ''}'`)
   return Number(match[1])
 }
 
-/** `250ms`, `5s`, `2m` in ms. @throws CommandError */
+/**
+ * `250ms`, `5s`, `2m` in ms.
+ * @throws CommandError
+ */
 export function durationMs(word: string | undefined): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m)$/.exec(word ?? '')
   if (match === null)

@@ -1,13 +1,18 @@
 /**
- * The effects of a network path on what is sent over it: latency, loss, duplication, reordering, bandwidth.
+ * The effects of a network path on what is sent over it: latency, loss, duplication, reordering,
+ * bandwidth.
  *
- * Connections are streams, so a program never sees a lost, doubled or reordered segment: TCP repairs them, and the repair costs time. Loss causes a
- * retransmission delay, and a reset once the kernel gives up. Reordering causes waiting for the missing segment. Duplication costs only bytes. The
- * model does the same, so the network never delivers a message twice.
+ * Connections are streams, so a program never sees a lost, doubled or reordered segment: TCP
+ * repairs them, and the repair costs time. Loss causes a retransmission delay, and a reset once the
+ * kernel gives up. Reordering causes waiting for the missing segment. Duplication costs only bytes.
+ * The model does the same, so the network never delivers a message twice.
  */
 import type { Random } from '../base/index.ts'
 
-/** One-way delay, ms: always the same, uniform between two bounds, or lognormal (most are near the median, a few far above). */
+/**
+ * One-way delay, ms: always the same, uniform between two bounds, or lognormal (most are near the
+ * median, a few far above).
+ */
 export type Latency =
   | number
   | { readonly kind: 'uniform'; readonly minMs: number; readonly maxMs: number }
@@ -15,9 +20,15 @@ export type Latency =
 
 export interface Conditions {
   readonly latency: Latency
-  /** Part of the segments that are lost once, 0 to 1; each retransmission is lost with the same probability. */
+  /**
+   * Part of the segments that are lost once, 0 to 1; each retransmission is lost with the same
+   * probability.
+   */
   readonly loss: number
-  /** Part of the segments that arrive twice: the receiver's kernel drops the second one, but its bytes were sent. */
+  /**
+   * Part of the segments that arrive twice: the receiver's kernel drops the second one, but its
+   * bytes were sent.
+   */
   readonly duplication: number
   /** Part of the segments that are overtaken, and arrive late by up to one more latency. */
   readonly reordering: number
@@ -46,7 +57,8 @@ function latencyMs(latency: Latency, random: Random): number {
 }
 
 /**
- * Time until one segment arrives, retransmissions included, ms. Infinite when every retransmission was lost: the connection is dead.
+ * Time until one segment arrives, retransmissions included, ms. Infinite when every retransmission
+ * was lost: the connection is dead.
  */
 export function crossingMs(conditions: Conditions, random: Random): number {
   const { latency, loss, reordering } = conditions

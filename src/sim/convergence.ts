@@ -1,5 +1,6 @@
 /**
- * Whether a fabric has converged: every node lists exactly the other live ones, and has the same entries of each owner as the owner itself.
+ * Whether a fabric has converged: every node lists exactly the other live ones, and has the same
+ * entries of each owner as the owner itself.
  */
 import type { NodeView } from './node-view.ts'
 
@@ -48,8 +49,8 @@ function catalogDifferences({ catalog, node_id: viewer }: NodeView, live: LiveNo
 }
 
 /**
- * Whether there is no difference. Compares one view after another and stops at the first that differs, since in a large fabric each comparison
- * costs as much as a second of the simulation.
+ * Whether there is no difference. Compares one view after another and stops at the first that
+ * differs, since in a large fabric each comparison costs as much as a second of the simulation.
  * @param live ids of all live nodes, those of the views
  */
 export function agree(views: Iterable<NodeView>, live: ReadonlySet<string>): boolean {

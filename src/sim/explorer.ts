@@ -1,9 +1,10 @@
 /**
  * The explorer: injects random faults into a fabric, and checks that its invariants hold.
  *
- * A run has three parts. *Storm*: clients call, publish and subscribe while nodes crash, leave, return and hang, and the network is cut and
- * repaired, by a plan drawn from the seed; invariants are checked all the while. *Calm*: all cuts are repaired, and the nodes must converge.
- * *Proof*: now everything must work. The same seed and plan give the same run, to the last byte of its log.
+ * A run has three parts. *Storm*: clients call, publish and subscribe while nodes crash, leave,
+ * return and hang, and the network is cut and repaired, by a plan drawn from the seed; invariants
+ * are checked all the while. *Calm*: all cuts are repaired, and the nodes must converge. *Proof*:
+ * now everything must work. The same seed and plan give the same run, to the last byte of its log.
  */
 import type { SettingsInput } from '../node/index.ts'
 import { CommandError, inflict, nodesNamed, durationMs as parseDuration } from './commands.ts'
@@ -16,7 +17,10 @@ import type { Fault } from './world.ts'
 
 /** How often invariants are checked, virtual ms. */
 const CHECK_MS = 500
-/** Time for the nodes to converge after the storm, ms: silently vanished nodes stay in catalogs until their lease ends. */
+/**
+ * Time for the nodes to converge after the storm, ms: silently vanished nodes stay in catalogs
+ * until their lease ends.
+ */
 const AGREE_MS = 150_000
 /** Further time in which wrong suspicions must be withdrawn, ms. */
 const OBJECTION_MS = 2_000
@@ -24,7 +28,9 @@ const STORM_MS = 30_000
 const PAUSE_MS = 300
 /** Most runs for reducing a failing plan. */
 const MINIMISE_RUNS_MAX = 80
-/** Larger fabrics gossip at half the pace, which is still five times that of the default settings. */
+/**
+ * Larger fabrics gossip at half the pace, which is still five times that of the default settings.
+ */
 const LARGE = 50
 /** Nodes that all others have as configured peers, so that a fabric does not depend on one. */
 const SEEDS = 3
@@ -32,7 +38,10 @@ const SEEDS = 3
 export interface RunOptions {
   readonly seed: number | string
   readonly nodes: number
-  /** Number of clusters; the nodes are assigned to them in turn, and bridges connect the clusters in a ring. Default 1. */
+  /**
+   * Number of clusters; the nodes are assigned to them in turn, and bridges connect the clusters in
+   * a ring. Default 1.
+   */
   readonly clusters?: number
   /** Default: drawn from the seed. */
   readonly plan?: readonly Action[]
@@ -89,7 +98,10 @@ export async function explore(deps: FabricDeps, options: RunOptions): Promise<Ru
   }
 }
 
-/** The cluster of a node, and its configured peers: nodes of its own cluster and of the neighbouring ones in the ring. */
+/**
+ * The cluster of a node, and its configured peers: nodes of its own cluster and of the neighbouring
+ * ones in the ring.
+ */
 function membershipOf(index: number, clusters: number, nodes: number): SettingsInput {
   const cluster = index % clusters
   const beside = new Set([(cluster + 1) % clusters, (cluster + clusters - 1) % clusters])
@@ -243,7 +255,10 @@ class Run {
     this.#workload.check()
   }
 
-  /** Executes an action of a plan, unless it makes no sense: a reduced plan may name nodes that do not exist, or start one that is running. */
+  /**
+   * Executes an action of a plan, unless it makes no sense: a reduced plan may name nodes that do
+   * not exist, or start one that is running.
+   */
   #act(words: readonly string[]): void {
     const fabric = this.#fabric
     const [verb, ...rest] = words

@@ -1,9 +1,11 @@
 /**
- * How messages cross a simulated connection: most as objects, and a seeded sample of them printed, parsed and compared.
+ * How messages cross a simulated connection: most as objects, and a seeded sample of them printed,
+ * parsed and compared.
  *
- * Printing and parsing every gossip message of a thousand nodes would be most of the work of a simulation. Passing objects instead has two dangers,
- * and the sample detects both: a codec that loses something (the parsed text must equal the value), and a receiver that changes an object which
- * others use too (the value is frozen, so that changing it throws).
+ * Printing and parsing every gossip message of a thousand nodes would be most of the work of a
+ * simulation. Passing objects instead has two dangers, and the sample detects both: a codec that
+ * loses something (the parsed text must equal the value), and a receiver that changes an object
+ * which others use too (the value is frozen, so that changing it throws).
  */
 import type { Random } from '../base/index.ts'
 import type { OutboundObject } from '../transport/index.ts'
@@ -27,7 +29,10 @@ interface HandoverInit {
   readonly mismatch: (path: string, frame: OutboundObject) => void
   /** Part of the messages that are printed and parsed, 0 to 1. */
   readonly sample: number
-  /** Print every message to know its size; otherwise the size is that of the last printed one of its kind. */
+  /**
+   * Print every message to know its size; otherwise the size is that of the last printed one of its
+   * kind.
+   */
   readonly exactBytes: boolean
 }
 
@@ -64,8 +69,9 @@ function kindOf(value: object): string {
 }
 
 /**
- * The first difference between the sent value and its parsed text. Frames of the fabric differ from their JSON, and their lists have the printer's
- * order. So both are read by the wire room's readers and printed again, which must give the same text.
+ * The first difference between the sent value and its parsed text. Frames of the fabric differ from
+ * their JSON, and their lists have the printer's order. So both are read by the wire room's readers
+ * and printed again, which must give the same text.
  */
 function codecDifference({ text, value }: OutboundObject): string | undefined {
   const frame = parseJson(text) as Frame & { readonly payload?: unknown }
@@ -109,7 +115,10 @@ function deepFreeze(value: unknown): void {
   for (const member of Object.values(value)) deepFreeze(member)
 }
 
-/** The first difference between a value and its parsed text; undefined when they are the same message. */
+/**
+ * The first difference between a value and its parsed text; undefined when they are the same
+ * message.
+ */
 function difference(value: unknown, parsed: unknown, path: string): string | undefined {
   if (value instanceof RawJson) return difference(value.parse(), parsed, path)
   if (typeof value !== 'object' || typeof parsed !== 'object' || value === null || parsed === null)
@@ -126,7 +135,10 @@ function difference(value: unknown, parsed: unknown, path: string): string | und
   return undefined
 }
 
-/** JSON has no `undefined`, and no numbers that are not finite: both become null. It does not distinguish 0 from -0. */
+/**
+ * JSON has no `undefined`, and no numbers that are not finite: both become null. It does not
+ * distinguish 0 from -0.
+ */
 function isSameScalar(value: unknown, parsed: unknown): boolean {
   if (parsed === null)
     return (

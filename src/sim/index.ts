@@ -1,8 +1,9 @@
 /**
  * sim: whole fabrics in one process, in virtual time, with every decision fixed by a seed.
  *
- * Start at sim-fabric.ts, the operations on a fabric; sim-host.ts and sim-network.ts model machines and network. On top of them, scenario.ts runs
- * scripts with expected output, and explorer.ts injects random faults and checks invariants.
+ * Start at sim-fabric.ts, the operations on a fabric; sim-host.ts and sim-network.ts model machines
+ * and network. On top of them, scenario.ts runs scripts with expected output, and explorer.ts
+ * injects random faults and checks invariants.
  */
 
 export { CommandError } from './commands.ts'

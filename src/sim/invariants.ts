@@ -1,38 +1,51 @@
 /**
- * Conditions that must hold at every moment of a run, whatever the faults. They are checked from outside, on views of the nodes and on the frames
- * between them.
+ * Conditions that must hold at every moment of a run, whatever the faults. They are checked from
+ * outside, on views of the nodes and on the frames between them.
  *
- * Limits on *when* something must be known allow for faults: time counts only while the network is calm, without cuts, partitions and stalls.
+ * Limits on *when* something must be known allow for faults: time counts only while the network is
+ * calm, without cuts, partitions and stalls.
  */
 import { functionKey } from './node-view.ts'
 import type { Fabric } from './sim-fabric.ts'
 import { simUrl } from './sim-fabric.ts'
 
-/** Calm time after which no older node may list a departed one, ms, if it said goodbye or a link broke. */
+/**
+ * Calm time after which no older node may list a departed one, ms, if it said goodbye or a link
+ * broke.
+ */
 const GONE_LISTED_MS = { stopped: 3_000, crashed: 8_000 } as const
 /**
- * The same for nodes that vanished silently: another node must probe them, others must confirm, the suspicion lasts as long as the size of the
- * fabric requires (5 s a decade of nodes), and the news must spread. Also for nodes that start after a departure: they may learn of the departed
- * node from one that was cut off.
+ * The same for nodes that vanished silently: another node must probe them, others must confirm, the
+ * suspicion lasts as long as the size of the fabric requires (5 s a decade of nodes), and the news
+ * must spread. Also for nodes that start after a departure: they may learn of the departed node
+ * from one that was cut off.
  */
 const SILENT_LISTED_MS = { least: 15_000, perDecade: 11_500 }
 /**
- * Additional time after a cut of the network: nodes that lost sight of many others doubt themselves (Lifeguard's local health), and probe more
- * slowly until as many of their probes are answered again. Seed 651 of 20 nodes needs one second of it.
+ * Additional time after a cut of the network: nodes that lost sight of many others doubt themselves
+ * (Lifeguard's local health), and probe more slowly until as many of their probes are answered
+ * again. Seed 651 of 20 nodes needs one second of it.
  */
 const CUT_LISTED_MS = 5_000
 /**
- * The same for nodes that vanished before they were well linked, or where few are left. Then so few can probe them that none confirms, and the
- * suspicion takes its full time, or the lease of their entries ends (30 s by the explorer's settings).
+ * The same for nodes that vanished before they were well linked, or where few are left. Then so few
+ * can probe them that none confirms, and the suspicion takes its full time, or the lease of their
+ * entries ends (30 s by the explorer's settings).
  */
 const BRIEF_LISTED_MS = 33_000
-/** With at most this many nodes left, a suspicion lacks confirmations: one node suspects, one may be slow itself, and one has just started. */
+/**
+ * With at most this many nodes left, a suspicion lacks confirmations: one node suspects, one may be
+ * slow itself, and one has just started.
+ */
 const FEW_NODES = 4
 /** A node that has run for less than this has links to little more than its seeds, ms. */
 const BRIEF_MS = 5_000
 /** Time for a node's own catalog to follow its registry, ms. */
 const OWN_ENTRY_MISSING_MS = 3_000
-/** Nodes checked at once: a check costs more than the node's own work, and nothing here is decided within a second. */
+/**
+ * Nodes checked at once: a check costs more than the node's own work, and nothing here is decided
+ * within a second.
+ */
 const NODES_PER_CHECK = 5
 
 export type Departure = keyof typeof GONE_LISTED_MS | 'silent' | 'brief'
@@ -179,7 +192,10 @@ interface SeenHeaders {
   readonly hop_budget?: number | null
 }
 
-/** No message reaches a node twice, none takes more hops than it may, and no request is answered twice. */
+/**
+ * No message reaches a node twice, none takes more hops than it may, and no request is answered
+ * twice.
+ */
 function watchFrames(fabric: Fabric): void {
   /** Seen answers, by client and request; the oldest are dropped. */
   const answered = new Set<string>()

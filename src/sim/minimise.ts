@@ -1,5 +1,6 @@
 /**
- * Reduces a failing plan: Zeller's delta debugging (ddmin, 2002) over its actions, then fewer nodes.
+ * Reduces a failing plan: Zeller's delta debugging (ddmin, 2002) over its actions, then fewer
+ * nodes.
  */
 import type { Action } from './plan.ts'
 

@@ -4,8 +4,8 @@
 import type { Node } from '../node/index.ts'
 
 /**
- * `peers`: node ids it lists. `catalog`: live entries by owner, each as a key with the content that must be equal everywhere. `functions`: its own
- * ones, as `name@version`.
+ * `peers`: node ids it lists. `catalog`: live entries by owner, each as a key with the content that
+ * must be equal everywhere. `functions`: its own ones, as `name@version`.
  */
 export type NodeView = NonNullable<ReturnType<Node['debugView']>>
 

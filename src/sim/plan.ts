@@ -1,5 +1,6 @@
 /**
- * The explorer's plan of faults and their times: drawn from a seed, and kept as text so that a failing plan can be reduced, saved and replayed.
+ * The explorer's plan of faults and their times: drawn from a seed, and kept as text so that a
+ * failing plan can be reduced, saved and replayed.
  *
  *     1250 crash n3 silent
  *     1900 call n0 shared
@@ -24,8 +25,8 @@ export interface PlanOptions {
 }
 
 /**
- * Largest change of a clock, s. Nodes of one cluster tolerate any difference. Between clusters at most a minute is allowed (docs/federation.md),
- * and even several changes must not reach that.
+ * Largest change of a clock, s. Nodes of one cluster tolerate any difference. Between clusters at
+ * most a minute is allowed (docs/federation.md), and even several changes must not reach that.
  */
 const SKEW_SECONDS_MAX = { cluster: 600, federation: 10 } as const
 
@@ -56,7 +57,9 @@ type Kind = keyof typeof WEIGHTS
 
 const TOTAL = Object.values(WEIGHTS).reduce((sum, weight) => sum + weight, 0)
 
-/** A plan that keeps at least half of the nodes running, so that there is something left to check. */
+/**
+ * A plan that keeps at least half of the nodes running, so that there is something left to check.
+ */
 export function drawPlan(
   random: Random,
   { clusters = 1, durationMs, nodes, pauseMs }: PlanOptions,

@@ -1,8 +1,10 @@
 /**
- * Detects when simulated code uses the real world: files, sockets, real timers, the thread pool of crypto and zlib.
+ * Detects when simulated code uses the real world: files, sockets, real timers, the thread pool of
+ * crypto and zlib.
  *
- * Such work ends when the operating system decides, not when the virtual clock does, so a run with it can not be repeated. Async hooks report every
- * such request when it is made; the async context identifies the host whose step made it. For promises it is enough to know whether there was any:
+ * Such work ends when the operating system decides, not when the virtual clock does, so a run with
+ * it can not be repeated. Async hooks report every such request when it is made; the async context
+ * identifies the host whose step made it. For promises it is enough to know whether there was any:
  * a step without one has no continuations, and the next can follow at once.
  */
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
@@ -20,7 +22,10 @@ export function runStep(owner: StepOwner, step: () => void): void {
   running.run(owner, step)
 }
 
-/** Resource types of async_hooks that belong to the simulation itself, are only bookkeeping, or finish before the call returns. */
+/**
+ * Resource types of async_hooks that belong to the simulation itself, are only bookkeeping, or
+ * finish before the call returns.
+ */
 const HARMLESS = new Set([
   'PROMISE',
   'Immediate',
@@ -30,7 +35,8 @@ const HARMLESS = new Set([
   'bound-anonymous-fn',
   'RANDOMBYTESJOB',
   'SIGNREQUEST',
-  // What the process prints, or reports to its parent, over a pipe that was open before. Who opens a socket shows by that.
+  // What the process prints, or reports to its parent, over a pipe that was open before. Who opens
+  // a socket shows by that.
   'WRITEWRAP',
 ])
 
@@ -67,7 +73,10 @@ export function watchRealIo(): () => void {
   }
 }
 
-/** Runs a step; false when it may have left continuations behind. It can be sure only while the hooks are active. */
+/**
+ * Runs a step; false when it may have left continuations behind. It can be sure only while the
+ * hooks are active.
+ */
 export function ranDry(step: () => void): boolean {
   stirred = watchers === 0
   step()

@@ -1,5 +1,6 @@
 /**
- * Scenarios: text files with commands for a simulated fabric and, after each block of them, the expected output.
+ * Scenarios: text files with commands for a simulated fabric and, after each block of them, the
+ * expected output.
  *
  *     fabric 3 seed=1
  *     register n2 who name
@@ -11,8 +12,9 @@
  *     ----
  *     "n2"
  *
- * A block consists of lines of commands, a line `----`, and the expected output up to an empty line. Lines that begin with `#` are comments. A
- * command without a result prints nothing. The result contains the file with the real output; after an update, a reviewer reads the difference.
+ * A block consists of lines of commands, a line `----`, and the expected output up to an empty
+ * line. Lines that begin with `#` are comments. A command without a result prints nothing. The
+ * result contains the file with the real output; after an update, a reviewer reads the difference.
  * (Modelled on etcd's datadriven tests, and CockroachDB's.)
  */
 import { CommandError, durationMs, inflict, nodeIndex } from './commands.ts'
@@ -45,7 +47,10 @@ export interface ScenarioOptions {
   readonly log?: (line: string) => void
 }
 
-/** Runs a scenario from its text. @throws CommandError for an invalid file; errors of a command are its output. */
+/**
+ * Runs a scenario from its text.
+ * @throws CommandError for an invalid file; errors of a command are its output.
+ */
 export async function runScenario(
   deps: FabricDeps,
   text: string,
@@ -269,7 +274,10 @@ class Session {
     return nodes.map((node) => `n${node}: ${of(node)?.join(' ') || '-'}`)
   }
 
-  /** The functions that a node knows, with their nodes; built-in ones are on every node and left out. */
+  /**
+   * The functions that a node knows, with their nodes; built-in ones are on every node and left
+   * out.
+   */
   #functions(index: number): string[] | undefined {
     const fabric = this.#running
     const view = fabric.view(index)
@@ -286,8 +294,8 @@ class Session {
 }
 
 /**
- * The behaviour of a registered function: `name` (returns its node's name), `echo` (its arguments), `sum`, `fail <text>`, `after <time>` (its
- * node's name, later).
+ * The behaviour of a registered function: `name` (returns its node's name), `echo` (its arguments),
+ * `sum`, `fail <text>`, `after <time>` (its node's name, later).
  */
 function behaviour(
   fabric: Fabric,

@@ -1,8 +1,10 @@
 /**
- * One connection of the modelled network: two ends, each with a queue of items on their way to the other.
+ * One connection of the modelled network: two ends, each with a queue of items on their way to the
+ * other.
  *
- * Everything sent at one instant is sent in one write and arrives together; nothing overtakes. If an end can not reach its peer, because a path is
- * cut or the other program hangs or is gone, it breaks when its keep-alive was not answered for long enough.
+ * Everything sent at one instant is sent in one write and arrives together; nothing overtakes. If
+ * an end can not reach its peer, because a path is cut or the other program hangs or is gone, it
+ * breaks when its keep-alive was not answered for long enough.
  */
 import type { Cancel, Random, VirtualTime } from '../base/index.ts'
 import {
@@ -68,7 +70,10 @@ type Cargo =
     }
   | { readonly kind: 'malformed'; readonly error: Error; readonly bytes: 0 }
   | { readonly kind: 'close'; readonly info: CloseInfo; readonly bytes: 0 }
-  /** A signal of the transport itself: accepted, ping, pong, end of close. Called even when the program has ended. */
+  /**
+   * A signal of the transport itself: accepted, ping, pong, end of close. Called even when the
+   * program has ended.
+   */
   | { readonly kind: 'signal'; readonly run: () => void; readonly bytes: 0 }
 
 interface UnderWay {
@@ -259,7 +264,10 @@ export class SimConnection implements Connection {
     this.owner.enter(() => this.#closed({ code: CLOSE_ABNORMAL, reason: '', error }))
   }
 
-  /** The program has ended. Its kernel resets the connection, and sent data may or may not arrive; after a power failure nothing is sent. */
+  /**
+   * The program has ended. Its kernel resets the connection, and sent data may or may not arrive;
+   * after a power failure nothing is sent.
+   */
   abandon(silent: boolean): void {
     this.#state = 'closed'
     this.#forget()
@@ -273,7 +281,10 @@ export class SimConnection implements Connection {
     this.answer(() => peer?.reset('connection reset by peer'))
   }
 
-  /** Called when a cut, a stall or the end of either program may have changed whether the two ends reach each other. */
+  /**
+   * Called when a cut, a stall or the end of either program may have changed whether the two ends
+   * reach each other.
+   */
   pathChanged(): void {
     const { peer } = this
     if (peer === undefined || this.#state === 'closed') return

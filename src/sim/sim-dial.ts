@@ -1,5 +1,6 @@
 /**
- * One attempt to connect, step by step: SYN, its answer, and for WebSockets the upgrade. The far side has the connection before the near side does.
+ * One attempt to connect, step by step: SYN, its answer, and for WebSockets the upgrade. The far
+ * side has the connection before the near side does.
  */
 import type { Cancel } from '../base/index.ts'
 import {
@@ -40,7 +41,10 @@ export interface Admission {
 /** The network, as an attempt to connect uses it. */
 export interface DialNetwork {
   isCut(from: SimHost, to: SimHost): boolean
-  /** Calls `then` after the time one segment takes; never when the path is cut or lost, in which case the dial times out. */
+  /**
+   * Calls `then` after the time one segment takes; never when the path is cut or lost, in which
+   * case the dial times out.
+   */
   cross(from: SimHost, to: SimHost, then: () => void): void
   hostNamed(name: string): SimHost | undefined
   listenerAt(host: SimHost, port: number): BoundListener | undefined

@@ -1,8 +1,10 @@
 /**
- * A whole fabric in one process and in virtual time: hosts, network, the nodes on them, and faults to inject.
+ * A whole fabric in one process and in virtual time: hosts, network, the nodes on them, and faults
+ * to inject.
  *
- * The nodes are those of production, {@link createNode}, with a host's Env and network. Nothing happens until time is advanced: by `advance`, by
- * `until`, and by operations that wait for an answer (`start`, `stop`, `call`).
+ * The nodes are those of production, {@link createNode}, with a host's Env and network. Nothing
+ * happens until time is advanced: by `advance`, by `until`, and by operations that wait for an
+ * answer (`start`, `stop`, `call`).
  */
 import { defined, type Env, type Random } from '../base/index.ts'
 import {
@@ -64,12 +66,18 @@ export interface FabricOptions {
   readonly nodes: number
   /** Fixes every decision of the run. */
   readonly seed: number | string
-  /** Settings of every node, or a function that returns those of each; they override those of the simulation (address, peers, log). */
+  /**
+   * Settings of every node, or a function that returns those of each; they override those of the
+   * simulation (address, peers, log).
+   */
   readonly settings?: SettingsInput | ((index: number) => SettingsInput) | undefined
   readonly network?: SimNetworkOptions | undefined
   /** Receives the run's log line by line: the same for the same seed, byte for byte. */
   readonly log?: ((line: string) => void) | undefined
-  /** The nodes measure themselves and one another, and know what is wrong: see {@link Fabric.problems}. Default false. */
+  /**
+   * The nodes measure themselves and one another, and know what is wrong: see
+   * {@link Fabric.problems}. Default false.
+   */
   readonly monitored?: boolean | undefined
   /** Start the nodes at once. Default true. */
   readonly start?: boolean | undefined
@@ -80,7 +88,10 @@ export interface FabricOptions {
 }
 
 export interface CrashOptions {
-  /** As in a power failure: no connection is closed, and the host does not answer until it starts again. */
+  /**
+   * As in a power failure: no connection is closed, and the host does not answer until it starts
+   * again.
+   */
   readonly silent?: boolean | undefined
 }
 
@@ -108,11 +119,20 @@ export interface Fabric<C extends SimClient = SimClient> {
   node(index: number): Node
   /** `changing`: it is starting or stopping. */
   state(index: number): 'up' | 'down' | 'changing'
-  /** Clock, random numbers and log of the program that is now on the host. Functions that wait use its timers. */
+  /**
+   * Clock, random numbers and log of the program that is now on the host. Functions that wait use
+   * its timers.
+   */
   env(index: number): Env
-  /** The node's view; undefined while it is not running. @param isWanted whose entries of the catalog are included; default: all */
+  /**
+   * The node's view; undefined while it is not running.
+   * @param isWanted whose entries of the catalog are included; default: all
+   */
   view(index: number, isWanted?: (nodeId: string) => boolean): NodeView | undefined
-  /** What a node knows to be wrong in the fabric, the worst first. Empty while it is down, or not {@link FabricOptions.monitored}. */
+  /**
+   * What a node knows to be wrong in the fabric, the worst first. Empty while it is down, or not
+   * {@link FabricOptions.monitored}.
+   */
   problems(index: number): readonly Problem[]
   /** Memory and disk of a node. */
   machine(index: number): SimMachine
@@ -127,7 +147,10 @@ export interface Fabric<C extends SimClient = SimClient> {
   crash(index: number, options?: CrashOptions): void
   /** Starts it again as a new process; a running one crashes first. */
   restart(index: number): Promise<void>
-  /** Each group reaches only itself; nodes in no group form one more. Clients are in the group of their node. */
+  /**
+   * Each group reaches only itself; nodes in no group form one more. Clients are in the group of
+   * their node.
+   */
   partition(...groups: readonly (readonly number[])[]): void
   /** Stops everything from one node to another. */
   cut(from: number, to: number): void
@@ -143,7 +166,10 @@ export interface Fabric<C extends SimClient = SimClient> {
   skew(index: number, seconds: number): void
   /** Makes the node's clocks run fast or slow. */
   drift(index: number, partsPerMillion: number): void
-  /** Registers a function on a node, now and after each of its restarts. @throws RegistrationError */
+  /**
+   * Registers a function on a node, now and after each of its restarts.
+   * @throws RegistrationError
+   */
   register(index: number, name: string, target: Target, options?: FunctionOptions): void
   unregister(index: number, name: string): number
   /** Whether a function of this name was registered here, on any node. */
@@ -152,13 +178,25 @@ export interface Fabric<C extends SimClient = SimClient> {
   client(index: number): Promise<C>
   /** Like {@link client}, for callers that advance time themselves. */
   opening(index: number): Promise<C>
-  /** Calls through a client of the node that is kept for this, and advances time until the answer. */
+  /**
+   * Calls through a client of the node that is kept for this, and advances time until the answer.
+   */
   call(index: number, fun: string, ...args: unknown[]): Promise<unknown>
-  /** Advances time. @throws SimulationFaultError */
+  /**
+   * Advances time.
+   * @throws SimulationFaultError
+   */
   advance(ms: number): Promise<void>
-  /** Advances time until the condition holds; returns whether it does. It is checked every `everyMs` (10). @throws SimulationFaultError */
+  /**
+   * Advances time until the condition holds; returns whether it does. It is checked every `everyMs`
+   * (10).
+   * @throws SimulationFaultError
+   */
   until(condition: () => boolean, limitMs: number, everyMs?: number): Promise<boolean>
-  /** Advances time until a promise settles. @throws what it rejects with, or Error after `limitMs` (120 000) */
+  /**
+   * Advances time until a promise settles.
+   * @throws what it rejects with, or Error after `limitMs` (120 000)
+   */
   settle<T>(promise: Promise<T>, limitMs?: number): Promise<T>
   /** True when all live nodes list one another and have the same catalog. */
   converged(): boolean
@@ -484,7 +522,8 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   call(index: number, fun: string, ...args: unknown[]): Promise<unknown> {
     const place = this.#place(index)
     const { incarnation } = place.host
-    // After a restart, or if the node was not running, a new client: the old one would first have to notice.
+    // After a restart, or if the node was not running, a new client: the old one would first have
+    // to notice.
     if (place.client !== undefined && place.client.of !== incarnation) {
       this.#retireClient(place, place.client.instance.host)
       place.client = undefined
@@ -585,7 +624,10 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 }
 
-/** Runs a step of the program on a host now, or after its stall: then there is no result yet. @throws what it throws */
+/**
+ * Runs a step of the program on a host now, or after its stall: then there is no result yet.
+ * @throws what it throws
+ */
 function asStep<T>(host: SimHost, work: () => T): T | undefined {
   let result: { readonly value: T } | { readonly error: unknown } | undefined
   host.incarnation?.enter(() => {

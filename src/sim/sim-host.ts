@@ -1,10 +1,11 @@
 /**
  * A simulated machine: its clocks, its random numbers, its log, and whether its program runs.
  *
- * All hosts share one time line; each has clocks of its own that may be wrong (skew) and run fast or slow (drift). One run of a program is an
- * incarnation. A crash ends the incarnation: everything that was pending (timers, deliveries, continuations) is dropped, and the next start is a
- * new program. A stall suspends an incarnation like SIGSTOP: its timers and messages wait, clocks continue, and afterwards everything that is due
- * happens in order.
+ * All hosts share one time line; each has clocks of its own that may be wrong (skew) and run fast
+ * or slow (drift). One run of a program is an incarnation. A crash ends the incarnation: everything
+ * that was pending (timers, deliveries, continuations) is dropped, and the next start is a new
+ * program. A stall suspends an incarnation like SIGSTOP: its timers and messages wait, clocks
+ * continue, and afterwards everything that is due happens in order.
  */
 import type { Cancel, Env, LogScope, Random } from '../base/index.ts'
 import { createLog } from '../telemetry/index.ts'
@@ -125,7 +126,10 @@ export class SimHost {
     this.#skewSeconds += seconds
   }
 
-  /** Makes both clocks, and timers armed from now on, run fast (positive) or slow, in parts per million. */
+  /**
+   * Makes both clocks, and timers armed from now on, run fast (positive) or slow, in parts per
+   * million.
+   */
   drift(partsPerMillion: number): void {
     const now = this.world.time.clock.monotonic()
     this.#localMs = this.monotonic()
@@ -264,7 +268,10 @@ export class Incarnation implements StepOwner {
     }
   }
 
-  /** A late periodic timer continues from the present time, as the platform's do; it does not catch up. */
+  /**
+   * A late periodic timer continues from the present time, as the platform's do; it does not catch
+   * up.
+   */
   #every(ms: number, fn: () => void): Cancel {
     const periodMs = Math.max(1, ms)
     let cancel: Cancel
@@ -279,7 +286,9 @@ export class Incarnation implements StepOwner {
   }
 }
 
-/** Message and first own line of the stack: enough to find the place, and the same on every machine. */
+/**
+ * Message and first own line of the stack: enough to find the place, and the same on every machine.
+ */
 function whereOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const frame = /\/((?:src|test)\/[^\s)]+:\d+):\d+/.exec(error.stack ?? '')

@@ -1,8 +1,9 @@
 /**
- * What a simulated machine tells its node: how much memory the process keeps, when its certificate ends, and a disk that can be full or damaged. What is
- * stored outlives a crash.
+ * What a simulated machine tells its node: how much memory the process keeps, when its certificate
+ * ends, and a disk that can be full or damaged. What is stored outlives a crash.
  *
- * Stalls need no source of their own: the timers of a stalled host are late, and the node notices that as it does in real time.
+ * Stalls need no source of their own: the timers of a stalled host are late, and the node notices
+ * that as it does in real time.
  */
 import type { Machine } from '../node/index.ts'
 import { createMemoryData, openMemoryStorage, StorageError } from '../storage/index.ts'
@@ -19,7 +20,9 @@ const WRITES: ReadonlySet<string> = new Set(['add', 'define', 'put', 'revive', '
 export class SimMachine implements Machine {
   readonly #name: string
   readonly #data = createMemoryData()
-  /** Of the memory that a process may have, what this one keeps after a garbage collection, 0 to 1. */
+  /**
+   * Of the memory that a process may have, what this one keeps after a garbage collection, 0 to 1.
+   */
   memoryShare = 0.1
   /** When the certificate of its listener ends, Unix seconds; undefined: it has none. */
   certificateEndsAt: number | undefined

@@ -1,12 +1,14 @@
 /**
  * The modelled network: the {@link Network} of every simulated host.
  *
- * It has the guarantees of the socket transports: whole messages, in order, each at most once; limits on both sides; a bounded outbound buffer.
- * There is a path with {@link Conditions} between any two hosts. A path may be cut, in one direction or both: dials then time out, sent data waits,
- * and a silent connection breaks when its keep-alive gives up, as a real one does. If the cut is repaired in time, the connection continues as if
- * nothing had happened.
+ * It has the guarantees of the socket transports: whole messages, in order, each at most once;
+ * limits on both sides; a bounded outbound buffer. There is a path with {@link Conditions} between
+ * any two hosts. A path may be cut, in one direction or both: dials then time out, sent data waits,
+ * and a silent connection breaks when its keep-alive gives up, as a real one does. If the cut is
+ * repaired in time, the connection continues as if nothing had happened.
  *
- * When a host crashes, its kernel resets its connections; after a power failure it just stops answering.
+ * When a host crashes, its kernel resets its connections; after a power failure it just stops
+ * answering.
  */
 import type { Random, VirtualTime } from '../base/index.ts'
 import {
@@ -30,11 +32,14 @@ import type { World } from './world.ts'
 export interface SimNetworkOptions {
   readonly conditions?: Partial<Conditions> | undefined
   /**
-   * Part of the messages handed over as objects that are printed and parsed all the same, 0 to 1. Default 1/8; in a fabric of more than 16 nodes
-   * 2/nodes.
+   * Part of the messages handed over as objects that are printed and parsed all the same, 0 to 1.
+   * Default 1/8; in a fabric of more than 16 nodes 2/nodes.
    */
   readonly codecSample?: number | undefined
-  /** Print every message to know its exact size, which costs time. Default false: use the size of the last printed one of its kind. */
+  /**
+   * Print every message to know its exact size, which costs time. Default false: use the size of
+   * the last printed one of its kind.
+   */
   readonly exactBytes?: boolean | undefined
 }
 
@@ -71,7 +76,10 @@ export interface SimNetwork {
   heal(): void
   /** Resets the open connections between two hosts. */
   breakConnections(a: SimHost, b: SimHost): number
-  /** Ends the connections of a program. `silent`: as in a power failure, without a signal to the others. */
+  /**
+   * Ends the connections of a program. `silent`: as in a power failure, without a signal to the
+   * others.
+   */
   abandon(incarnation: Incarnation, silent: boolean): void
   readonly connectionsOpen: number
   tap(tap: Tap): void

@@ -1,11 +1,15 @@
 /**
- * The clients' work on a fabric during faults, and their guarantees: each call is answered once, with a value or a typed error, and runs at most
- * once; each message reaches a subscriber at most once.
+ * The clients' work on a fabric during faults, and their guarantees: each call is answered once,
+ * with a value or a typed error, and runs at most once; each message reaches a subscriber at most
+ * once.
  */
 import { matchesTopicGlob, type Random } from '../base/index.ts'
 import type { Fabric, SimClient } from './sim-fabric.ts'
 
-/** Longest time a call may stay open, ms: dialling (30 s), waiting for the answer (35 s), and a little more. */
+/**
+ * Longest time a call may stay open, ms: dialling (30 s), waiting for the answer (35 s), and a
+ * little more.
+ */
 const CALL_OPEN_MAX_MS = 70_000
 
 /** One call in this many comes with a burst of further calls of the same node. */
@@ -131,7 +135,10 @@ export class Workload {
     }
   }
 
-  /** Without faults everything must work: each node calls some others, and a publication of one reaches all once. Advances time. */
+  /**
+   * Without faults everything must work: each node calls some others, and a publication of one
+   * reaches all once. Advances time.
+   */
   async proveHealthy(random: Random): Promise<void> {
     await this.#proveCalls(random)
     await this.#provePublications()
@@ -293,7 +300,10 @@ export class Workload {
   }
 }
 
-/** For a node itself, the failure of a function elsewhere is a value; here it counts as the error that a client would get. */
+/**
+ * For a node itself, the failure of a function elsewhere is a value; here it counts as the error
+ * that a client would get.
+ */
 function thrown(value: unknown): unknown {
   const { command, error } = (typeof value === 'object' && value !== null ? value : {}) as {
     command?: unknown

@@ -6,7 +6,9 @@ import { ranDry } from './real-io.ts'
 
 /** A violation of a condition that must hold, whatever the injected faults. */
 export interface Fault {
-  /** Stable name: `uncaught_error`, `real_io`, `codec_mismatch`, or an invariant of the explorer. */
+  /**
+   * Stable name: `uncaught_error`, `real_io`, `codec_mismatch`, or an invariant of the explorer.
+   */
   readonly kind: string
   readonly host: string
   readonly message: string
@@ -23,7 +25,10 @@ export class World {
   readonly seed: number | string
   readonly #log: ((line: string) => void) | undefined
 
-  /** @param log receives the lines of the log, without newline; the log is the same for the same seed, byte by byte */
+  /**
+   * @param log receives the lines of the log, without newline; the log is the same for the same
+   *   seed, byte by byte
+   */
   constructor(seed: number | string, log?: (line: string) => void) {
     this.seed = seed
     this.#log = log

@@ -1,4 +1,7 @@
-/** Calls of stores as values, so that they can wait, travel to another thread and share a transaction. */
+/**
+ * Calls of stores as values, so that they can wait, travel to another thread and share a
+ * transaction.
+ */
 import type { Added } from './queue-store.ts'
 import type { Outcome, Promised, PromisedQueues, Stores } from './storage.ts'
 
@@ -35,7 +38,8 @@ export type AskedStores = { readonly [S in keyof Stores]: Promised<Stores[S]> } 
 
 /**
  * Stores whose calls go to `ask`.
- * @param askAll several calls at once, each of which succeeds or fails by itself; default: one by one
+ * @param askAll several calls at once, each of which succeeds or fails by itself; default: one by
+ *   one
  */
 export function askedStores(
   ask: (call: Call) => Promise<unknown>,

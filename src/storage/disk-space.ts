@@ -49,8 +49,8 @@ const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
 ])
 
 /**
- * The network file system that a folder is on, where that can be known. SQLite needs locks that work, and a write-ahead log needs memory that its
- * programs share. https://www.sqlite.org/wal.html
+ * The network file system that a folder is on, where that can be known. SQLite needs locks that
+ * work, and a write-ahead log needs memory that its programs share. https://www.sqlite.org/wal.html
  */
 export function networkOf(folder: string): string | undefined {
   // Other systems have other numbers. Some are signed.

@@ -1,9 +1,12 @@
 /**
- * storage: what must still be there when a node starts again. Three narrow contracts (pairs of key and value, messages of queues, logs that can
- * cut their tail), which every back end keeps: memory, and SQLite in a thread of its own. PostgreSQL keeps the first and the last, and queues that
- * several nodes serve. Beside a SQLite file there may be journals, for logs of which each change is waited for.
+ * storage: what must still be there when a node starts again. Three narrow contracts (pairs of key
+ * and value, messages of queues, logs that can cut their tail), which every back end keeps: memory,
+ * and SQLite in a thread of its own. PostgreSQL keeps the first and the last, and queues that
+ * several nodes serve. Beside a SQLite file there may be journals, for logs of which each change is
+ * waited for.
  *
- * Start reading at storage.ts. No clock is read for what is stored: whoever calls says what time it is, so that a simulation can.
+ * Start reading at storage.ts. No clock is read for what is stored: whoever calls says what time it
+ * is, so that a simulation can.
  */
 export { type ChainFileOptions, openChainFile } from './chains/chain-file.ts'
 export {
@@ -65,7 +68,10 @@ export type {
   StorageRemark,
 } from './storage.ts'
 
-/** What an operator does with a database. Loaded when it is needed, for it brings SQLite into this thread. */
+/**
+ * What an operator does with a database. Loaded when it is needed, for it brings SQLite into this
+ * thread.
+ */
 export const loadMaintenance = () => import('./sqlite/maintenance.ts')
 /** The same for who has a directory open. */
 export const loadDirectoryLock = () => import('./sqlite/directory-lock.ts')

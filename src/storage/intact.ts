@@ -4,8 +4,8 @@ import type { KeyValueStore } from './key-value-store.ts'
 import type { Promised } from './storage.ts'
 
 /**
- * What `read` makes of a stored text; undefined where that is damaged. One entry must not keep a node from starting, or the others from being read.
- * The log names it, and not what stands in it.
+ * What `read` makes of a stored text; undefined where that is damaged. One entry must not keep a
+ * node from starting, or the others from being read. The log names it, and not what stands in it.
  *
  * @param what as the beginning of a sentence: `the schedules of queue orders`
  */
@@ -20,7 +20,10 @@ export function readIntact<T>(log: LogScope, what: string, read: () => T): T | u
   }
 }
 
-/** The entries of a namespace whose values are JSON, without those that are damaged. @throws StorageError (by way of the promise) */
+/**
+ * The entries of a namespace whose values are JSON, without those that are damaged.
+ * @throws StorageError (by way of the promise)
+ */
 export async function intactEntries<T>(
   keys: Pick<Promised<KeyValueStore>, 'list'>,
   namespace: string,

@@ -1,10 +1,14 @@
 /**
- * Logs: texts at consecutive positions, the first at 1. A log grows at its end, gives up its oldest entries, and can replace its tail: what a
- * consensus algorithm does when another leader decided otherwise.
+ * Logs: texts at consecutive positions, the first at 1. A log grows at its end, gives up its oldest
+ * entries, and can replace its tail: what a consensus algorithm does when another leader decided
+ * otherwise.
  */
 export interface LogStore {
   bounds(log: string): LogBounds
-  /** All of it or nothing. @returns the bounds after it */
+  /**
+   * All of it or nothing.
+   * @returns the bounds after it
+   */
   write(log: string, change: LogChange): LogBounds
   /** As many as there are from `position` on, `max` at most. */
   read(log: string, position: number, max: number): readonly string[]

@@ -1,6 +1,7 @@
 /**
- * Ids of messages: they rise in the order of sending, and contain its time. So the order needs no column of its own, ids are not used again
- * after a restart, and all that was sent before a certain time lies together.
+ * Ids of messages: they rise in the order of sending, and contain its time. So the order needs no
+ * column of its own, ids are not used again after a restart, and all that was sent before a certain
+ * time lies together.
  *
  * 2^53 ids are 2^41 milliseconds of 4096 each: enough until 2089.
  */

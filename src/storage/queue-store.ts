@@ -1,9 +1,10 @@
 /**
  * Messages of queues that outlive their node.
  *
- * A message is either with the store or with the node that serves its queue. The node gets messages by {@link QueueStore.take}, in the order of
- * delivery, or keeps the one it has just added while nothing waits before it. It delivers them by itself, and reports what must survive:
- * attempts, delays, the end. When the store is opened again all messages are with the store.
+ * A message is either with the store or with the node that serves its queue. The node gets messages
+ * by {@link QueueStore.take}, in the order of delivery, or keeps the one it has just added while
+ * nothing waits before it. It delivers them by itself, and reports what must survive: attempts,
+ * delays, the end. When the store is opened again all messages are with the store.
  */
 export interface QueueStore {
   /** In the order they were made. */
@@ -17,18 +18,26 @@ export interface QueueStore {
 
   add(queue: string, message: NewMessage): Added
   /**
-   * Hands out up to `max` messages, fewer if they are long: the most urgent ones, and up to half of them what was delayed until now. A queue that has
-   * ended has none.
+   * Hands out up to `max` messages, fewer if they are long: the most urgent ones, and up to half of
+   * them what was delayed until now. A queue that has ended has none.
    */
   take(queue: string, max: number, nowMs: number): Taken
-  /** The bodies of the first of these messages, which the node has; fewer if they are long, and one at least. Null: it has ended. */
+  /**
+   * The bodies of the first of these messages, which the node has; fewer if they are long, and one
+   * at least. Null: it has ended.
+   */
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[]
   /**
-   * What became of messages that the node has: all of it or nothing. Messages and queues that have ended stay so.
-   * @param mayWait nobody needs the answer soon: it may take a moment longer, to share a transaction
+   * What became of messages that the node has: all of it or nothing. Messages and queues that have
+   * ended stay so.
+   * @param mayWait nobody needs the answer soon: it may take a moment longer, to share a
+   *   transaction
    */
   change(queue: string, changes: readonly QueueChange[], mayWait?: boolean): void
-  /** Removes messages that are with the store and were sent before. @returns how many; a thousand at most, and a call takes no longer for more */
+  /**
+   * Removes messages that are with the store and were sent before.
+   * @returns how many; a thousand at most, and a call takes no longer for more
+   */
   removeSentBefore(queue: string, ms: number): number
 
   /** The one that died first comes first. */
@@ -38,7 +47,10 @@ export interface QueueStore {
 
   /** Those that have not ended. */
   fingerprints(queue: string, nowMs: number): readonly Fingerprint[]
-  /** Removes those that have ended. @returns how many; no more than ten thousand, so that other calls need not wait for long */
+  /**
+   * Removes those that have ended.
+   * @returns how many; no more than ten thousand, so that other calls need not wait for long
+   */
   removeFingerprints(queue: string, nowMs: number): number
 }
 
@@ -72,7 +84,10 @@ export interface Replaceable {
   readonly key: string
   /** What the node calls the message. */
   readonly name: string
-  /** Without a {@link Added.previous} message, the store adds nothing and throws `nothingToReplace()`. */
+  /**
+   * Without a {@link Added.previous} message, the store adds nothing and throws
+   * `nothingToReplace()`.
+   */
   readonly mustReplace?: boolean
 }
 
@@ -88,7 +103,10 @@ export interface Added {
 export interface PreviousMessage {
   readonly id: number
   readonly name: string
-  /** It was with the store, which removed it in the same transaction. Otherwise the node decides: only it knows whether a consumer has it. */
+  /**
+   * It was with the store, which removed it in the same transaction. Otherwise the node decides:
+   * only it knows whether a consumer has it.
+   */
   readonly isRemoved: boolean
 }
 
@@ -120,7 +138,9 @@ export type QueueChange =
   | readonly ['bury', id: number, letter: string]
   /** A dead letter is dropped. */
   | readonly ['forget', id: number]
-  /** A pair of the key-value store that has to change together with messages; null: it is removed. */
+  /**
+   * A pair of the key-value store that has to change together with messages; null: it is removed.
+   */
   | readonly ['pair', namespace: string, key: string, value: string | null]
 
 export interface StoredLetter {

@@ -1,4 +1,7 @@
-/** Where state is kept unless somebody names another place: a directory for each node, among the user's own state. */
+/**
+ * Where state is kept unless somebody names another place: a directory for each node, among the
+ * user's own state.
+ */
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +14,10 @@ export function nodeDirectory(clusterId: string, name: string): string {
   return join(stateDirectory(), folderName(clusterId), folderName(name))
 }
 
-/** The database that a path means: itself, or the one in that directory, which need not be there yet. */
+/**
+ * The database that a path means: itself, or the one in that directory, which need not be there
+ * yet.
+ */
 export function databaseIn(path: string): string {
   const isDirectory = existsSync(path)
     ? statSync(path).isDirectory()
@@ -32,7 +38,10 @@ export function usualDatabases(): string[] {
     .filter(existsSync)
 }
 
-/** Where a node runs as several processes, the first keeps its state in its directory, and each other in one of these below it. */
+/**
+ * Where a node runs as several processes, the first keeps its state in its directory, and each
+ * other in one of these below it.
+ */
 export function processDirectories(directory: string): { name: string; number: number }[] {
   try {
     return readdirSync(directory)

@@ -6,7 +6,10 @@ import type { SharedQueueStore } from './postgres/queues.ts'
 import type { SharedQueueState } from './postgres/shared-queue-store.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
-/** The contracts. A call that returns, or whose promise resolves, is as durable as the storage is; one that fails has done nothing. */
+/**
+ * The contracts. A call that returns, or whose promise resolves, is as durable as the storage is;
+ * one that fails has done nothing.
+ */
 export interface Stores {
   readonly keys: KeyValueStore
   readonly queues: QueueStore
@@ -22,7 +25,10 @@ export type Promised<T> = {
 export type Outcome<T> = { readonly value: T } | { readonly error: unknown }
 
 export interface PromisedQueues extends Promised<QueueStore> {
-  /** Adds messages together, which costs a fraction. Each is stored or refused by itself, so the promise never rejects. */
+  /**
+   * Adds messages together, which costs a fraction. Each is stored or refused by itself, so the
+   * promise never rejects.
+   */
   addAll(queue: string, messages: readonly NewMessage[]): Promise<readonly Outcome<Added>[]>
 }
 
@@ -44,7 +50,10 @@ export interface StorageRemark {
 export interface StateStorage {
   readonly keys: Promised<KeyValueStore>
   readonly logs: Promised<LogStore>
-  /** For logs of which each change is waited for by itself. Absent: `logs` are as fast. Rejects with why it could not be opened. */
+  /**
+   * For logs of which each change is waited for by itself. Absent: `logs` are as fast. Rejects with
+   * why it could not be opened.
+   */
   readonly journal?: (name: string) => Promise<Journal>
   /** False: it ends with its process. */
   readonly isDurable: boolean

@@ -1,12 +1,15 @@
 /**
  * Diagnostic channels: lines of a fixed shape that tools parse, each kind with a switch of its own.
  *
- * A channel is on when its environment variable says so, when it is among the log's debug scopes, or when it was switched on at run time.
- * Its lines reach the sink whatever the log level is, and say at theirs that nothing is wrong. Whoever writes a line asks first,
- * so that a channel that is off costs nothing but the question:
+ * A channel is on when its environment variable says so, when it is among the log's debug scopes,
+ * or when it was switched on at run time. Its lines reach the sink whatever the log level is, and
+ * say at theirs that nothing is wrong. Whoever writes a line asks first, so that a channel that is
+ * off costs nothing but the question:
  *
  *     if (diagnostics.enabled('peer_dial')) {
- *       diagnostics.line('peer_dial', `[DIAG_PEER_DIAL] node=${word(nodeId)} loop connected_ratio=${fixed(ratio, 2)} interval=${seconds(interval, 3)}`)
+ *       diagnostics.line('peer_dial',
+ *         `[DIAG_PEER_DIAL] node=${word(nodeId)} loop connected_ratio=${fixed(ratio,
+ *         2)} interval=${seconds(interval, 3)}`)
  *     }
  */
 import type { LogLevel } from '../base/index.ts'
@@ -14,8 +17,9 @@ import type { Log } from './log.ts'
 import { type DiagnosticChannel, diagnosticChannels } from './scopes.ts'
 
 /**
- * Kinds of lines. `connection` goes with the variable and the run-time switch of `peer_dial`, but not with its debug scope: who asks a
- * node why it dials whom does not want every attempt of every other connection of the process.
+ * Kinds of lines. `connection` goes with the variable and the run-time switch of `peer_dial`, but
+ * not with its debug scope: who asks a node why it dials whom does not want every attempt of every
+ * other connection of the process.
  */
 export type DiagnosticLine = DiagnosticChannel | 'connection'
 
@@ -56,7 +60,10 @@ function switchOf(channel: DiagnosticChannel): DiagnosticSwitch {
   }
 }
 
-/** One per channel, for help texts and settings pages. @internal */
+/**
+ * One per channel, for help texts and settings pages.
+ * @internal
+ */
 export const diagnosticSwitches: readonly DiagnosticSwitch[] = diagnosticChannels.map(
   (channel) => SWITCHES[channel],
 )
@@ -135,7 +142,10 @@ export function flag(value: boolean): string {
   return value ? 'true' : 'false'
 }
 
-/** A value within a line: fields are parted by blanks, so it must have none, and it must not be empty. */
+/**
+ * A value within a line: fields are parted by blanks, so it must have none, and it must not be
+ * empty.
+ */
 export function word(text: string): string {
   return text === '' ? '_' : text.replace(/\s/g, '_')
 }

@@ -1,7 +1,9 @@
 /**
- * Telemetry: what a node reports about itself. Pure over `Env`: it opens no socket, file or HTTP server, and knows only base, the records of wire
- * and transport's health. Start reading at log.ts (levels, format) and scopes.ts (who logs under which name); metrics/ is what is measured,
- * alerts/ what becomes of a bad value, doctor/ what the facts of all nodes together say is wrong, and refusals.ts why something was not done.
+ * Telemetry: what a node reports about itself. Pure over `Env`: it opens no socket, file or HTTP
+ * server, and knows only base, the records of wire and transport's health. Start reading at log.ts
+ * (levels, format) and scopes.ts (who logs under which name); metrics/ is what is measured, alerts/
+ * what becomes of a bad value, doctor/ what the facts of all nodes together say is wrong, and
+ * refusals.ts why something was not done.
  */
 
 export * from './alerts/index.ts'

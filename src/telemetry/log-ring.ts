@@ -1,8 +1,10 @@
 /**
- * The latest lines of a log, kept in memory: for whoever asks a node what it said, and has no way to its standard error.
+ * The latest lines of a log, kept in memory: for whoever asks a node what it said, and has no way
+ * to its standard error.
  *
- * Bounded in lines and in characters, so that neither a chatty scope nor a long stack decides how much memory it takes. Only lines that
- * were written are kept: a line that level and scopes switch off is not here either.
+ * Bounded in lines and in characters, so that neither a chatty scope nor a long stack decides how
+ * much memory it takes. Only lines that were written are kept: a line that level and scopes switch
+ * off is not here either.
  */
 import { BoundedQueue, copiedText, type LogLevel } from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'

@@ -5,16 +5,17 @@
  *
  *     2026-01-31 09:05:07.042 | WARNING  | mpreg.fabric.gossip:-:0 - no peer answered
  *
- * The three parts `module:function:line` are kept, but function and line are always `-` and `0`: finding them would cost a stack capture
- * for every line, and the component's scope already says where to look. A message is one line whatever it contains (control
- * characters are escaped, so that a peer can not forge a record); the stack of an error follows, indented.
+ * The three parts `module:function:line` are kept, but function and line are always `-` and `0`:
+ * finding them would cost a stack capture for every line, and the component's scope already says
+ * where to look. A message is one line whatever it contains (control characters are escaped, so
+ * that a peer can not forge a record); the stack of an error follows, indented.
  *
- * Each node of a process has its own log; there is no global state here, and no I/O: records go to the sink that was handed in.
+ * Each node of a process has its own log; there is no global state here, and no I/O: records go to
+ * the sink that was handed in.
  *
- * @example
- * const log = createLog({ clock, level: 'INFO', debugScopes: ['fabric.gossip'], sink: (record) => process.stderr.write(`${record}\n`) })
- * const gossip = log.root.scope('fabric.gossip')
- * if (gossip.debugOn) gossip.debug('cycle: 3 targets')
+ * @example const log = createLog({ clock, level: 'INFO', debugScopes: ['fabric.gossip'], sink:
+ *   (record) => process.stderr.write(`${record}\n`) }) const gossip =
+ *   log.root.scope('fabric.gossip') if (gossip.debugOn) gossip.debug('cycle: 3 targets')
  */
 import {
   type Clock,
@@ -30,7 +31,10 @@ import { createLogScopes, type DiagnosticChannel, type LogScopes, moduleName } f
 
 export type LogFormat = 'text' | 'json'
 
-/** Takes one whole record without its final newline. Returning false, or throwing, means that the record was lost. */
+/**
+ * Takes one whole record without its final newline. Returning false, or throwing, means that the
+ * record was lost.
+ */
 export type LogSink = (record: string) => unknown
 
 export interface LogOptions {
@@ -64,7 +68,10 @@ export interface Log {
   setDebugScopes(scopes: readonly string[]): void
   /** Whether a diagnostic channel is among the debug scopes. */
   channelOn(channel: DiagnosticChannel): boolean
-  /** Writes a line whatever the level and the debug scopes are; for diagnostic channels, which have switches of their own. */
+  /**
+   * Writes a line whatever the level and the debug scopes are; for diagnostic channels, which have
+   * switches of their own.
+   */
   always(level: LogLevel, scope: string, message: string): void
   /** The latest lines that were written, oldest first. */
   lines(query?: LogLinesQuery): readonly LogLine[]
@@ -243,7 +250,10 @@ function textRenderer(colour: boolean): (line: LogLine) => string {
   }
 }
 
-/** `YYYY-MM-DD HH:MM:SS.mmm` in local time. The part down to the second is kept between calls: a busy log repeats it. */
+/**
+ * `YYYY-MM-DD HH:MM:SS.mmm` in local time. The part down to the second is kept between calls: a
+ * busy log repeats it.
+ */
 function localTimeFormatter(): (wall: number) => string {
   let keptSecond = Number.NaN
   let keptText = ''

@@ -1,12 +1,15 @@
-/** Names longer than this get no suggestion: the work grows with the square of the length, and names may come from a peer. */
+/**
+ * Names longer than this get no suggestion: the work grows with the square of the length, and names
+ * may come from a peer.
+ */
 const NAME_CHARACTERS_MAX = 200
 
 /**
  * "Did you mean …?": the closest of a list of known names.
  *
- * Distance is Levenshtein's (one insertion, deletion or substitution each cost 1). A suggestion further away than a third of the
- * longer name would only confuse, so there is none. A hundred thousand names take some twenty milliseconds: most are given up after a few
- * characters.
+ * Distance is Levenshtein's (one insertion, deletion or substitution each cost 1). A suggestion
+ * further away than a third of the longer name would only confuse, so there is none. A hundred
+ * thousand names take some twenty milliseconds: most are given up after a few characters.
  * @param mayBeNamed whether a name may be suggested; asked of few
  */
 export function nearestName(
@@ -44,7 +47,8 @@ export function didYouMean(name: string, known: Iterable<string>): string {
 
 /**
  * Levenshtein distance in UTF-16 units, one row of the matrix at a time.
- * @param limit beyond it the answer is some number above it: the work ends as soon as that is certain
+ * @param limit beyond it the answer is some number above it: the work ends as soon as that is
+ *   certain
  */
 export function editDistance(a: string, b: string, limit = Number.POSITIVE_INFINITY): number {
   let start = 0

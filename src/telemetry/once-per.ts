@@ -1,8 +1,10 @@
 /**
- * "Once per peer per interval": keeps one misbehaving peer from filling the log, and says what was left out.
+ * "Once per peer per interval": keeps one misbehaving peer from filling the log, and says what was
+ * left out.
  *
- * The first line of a key passes; the next ones within the interval are only counted; the first one after it passes again and
- * reports that count. Keys are bounded: the one heard of longest ago is forgotten, at worst letting an extra line through.
+ * The first line of a key passes; the next ones within the interval are only counted; the first one
+ * after it passes again and reports that count. Keys are bounded: the one heard of longest ago is
+ * forgotten, at worst letting an extra line through.
  *
  * @example
  * const oncePerPeer = logOncePer({ clock, intervalMs: 60_000 })
@@ -23,7 +25,10 @@ export function logOncePer({ clock, intervalMs, keysMax = 1000 }: OncePerOptions
   const heard = new Map<string, { writtenAtMs: number; suppressed: number }>()
 
   return {
-    /** Calls `write` unless the key was written within the interval. `more` is empty, or says how many were suppressed before. */
+    /**
+     * Calls `write` unless the key was written within the interval. `more` is empty, or says how
+     * many were suppressed before.
+     */
     log(key: string, write: (more: string) => void) {
       const now = clock.monotonic()
       const last = heard.get(key)

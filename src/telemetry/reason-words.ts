@@ -1,4 +1,7 @@
-/** Reasons have stable codes for programs. People read these words, each of which goes on a sentence after a colon. */
+/**
+ * Reasons have stable codes for programs. People read these words, each of which goes on a sentence
+ * after a colon.
+ */
 const WORDS: Readonly<Record<string, string>> = {
   // failure detection
   startup: 'it started',

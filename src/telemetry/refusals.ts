@@ -1,21 +1,28 @@
 /**
  * The memory behind "why was this refused, and since when".
  *
- * Whatever refuses something (a call nobody can serve, a route not believed, a peer turned away) records it here under a kind, a subject
- * and a reason. Equal refusals are counted, not listed, so that a client that fails a thousand times a second leaves one record. When the
- * ledger is full the record refused longest ago makes room.
+ * Whatever refuses something (a call nobody can serve, a route not believed, a peer turned away)
+ * records it here under a kind, a subject and a reason. Equal refusals are counted, not listed, so
+ * that a client that fails a thousand times a second leaves one record. When the ledger is full the
+ * record refused longest ago makes room.
  */
 import { type Clock, copiedText } from '../base/index.ts'
 import { ASKED_TIMES } from './doctor/thresholds.ts'
 
 export type RefusalKind =
-  /** A command no function could be found for, or that could not be sent to where it is. Subject: the function. */
+  /**
+   * A command no function could be found for, or that could not be sent to where it is. Subject:
+   * the function.
+   */
   | 'call'
   /** A route message that was not believed. Subject: the destination cluster. */
   | 'announcement'
   /** A message for a cluster that could not go on. Subject: the cluster. */
   | 'route'
-  /** A node that was not taken for a peer. Subject: its cluster where the rule is about clusters, else its node id. */
+  /**
+   * A node that was not taken for a peer. Subject: its cluster where the rule is about clusters,
+   * else its node id.
+   */
   | 'peer'
   /** A dial that failed. Subject: the url. */
   | 'dial'
@@ -23,7 +30,10 @@ export type RefusalKind =
   | 'connection'
   /** A request of another cluster that was not served. Subject: the function. */
   | 'admission'
-  /** A call another node would not serve, as its answer said. Subject: the function and the node called; detail: who refused. */
+  /**
+   * A call another node would not serve, as its answer said. Subject: the function and the node
+   * called; detail: who refused.
+   */
   | 'remote_call'
   /** Something that was not published. Subject: the topic. */
   | 'publication'
@@ -35,10 +45,15 @@ export type RefusalKind =
   | 'slow_consumer'
   /** A command that still ran when the time of its request was over. Subject: the function. */
   | 'timeout'
-  /** What was to leave the node and was lost. Reason: `log` or `alert`; subject of an alert: the channel. */
+  /**
+   * What was to leave the node and was lost. Reason: `log` or `alert`; subject of an alert: the
+   * channel.
+   */
   | 'output'
 
-/** What a refused call asked of a function besides its name, to find out when it would be served. */
+/**
+ * What a refused call asked of a function besides its name, to find out when it would be served.
+ */
 export interface WantedFunction {
   readonly version_constraint: string | null
   readonly resources: readonly string[]
@@ -54,7 +69,10 @@ export interface Refusal {
   /** Unix seconds. */
   readonly first_at: number
   readonly last_at: number
-  /** Of the last few, Unix seconds, the latest last: often today is not what often this year is. Absent: not reported. */
+  /**
+   * Of the last few, Unix seconds, the latest last: often today is not what often this year is.
+   * Absent: not reported.
+   */
   readonly latest_at?: readonly number[]
   /** What was said the last time; may be empty. */
   readonly detail: string
@@ -85,7 +103,10 @@ export interface RefusalLedger {
   ): void
   /** What is kept of one subject, the latest first. */
   of(kind: RefusalKind, subject: string): Refusal[]
-  /** The latest first. @param max at most so many */
+  /**
+   * The latest first.
+   * @param max at most so many
+   */
   list(max?: number): Refusal[]
   snapshot(): RefusalLedgerSnapshot
 }

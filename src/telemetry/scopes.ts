@@ -1,16 +1,20 @@
 /**
- * Log scopes: the names that components log under, and the rule by which `log_debug_scopes` selects among them. Those of the node itself stand
- * here; each system declares its own.
+ * Log scopes: the names that components log under, and the rule by which `log_debug_scopes` selects
+ * among them. Those of the node itself stand here; each system declares its own.
  *
- * A component logs under its operator scope (`fabric.gossip`). Deployments that come from the Python implementation name its modules
- * instead (`mpreg.core.message_queue`), so each component lists those as aliases and answers to either.
+ * A component logs under its operator scope (`fabric.gossip`). Deployments that come from the
+ * Python implementation name its modules instead (`mpreg.core.message_queue`), so each component
+ * lists those as aliases and answers to either.
  */
 import { nearestName } from './nearest-name.ts'
 
 export interface LogComponent {
   /** What logs under this scope, as an operator would say it. */
   readonly component: string
-  /** Module names of the Python implementation, without the leading `mpreg.`; none where they equal the scope. */
+  /**
+   * Module names of the Python implementation, without the leading `mpreg.`; none where they equal
+   * the scope.
+   */
   readonly aliases: readonly string[]
 }
 
@@ -70,7 +74,10 @@ const logComponents: LogComponents = {
   'client.pubsub': logs('client subscriptions', 'client.pubsub_client'),
 }
 
-/** Diagnostic channels. They are switched on by the same setting, by their exact name, but no component logs under them. */
+/**
+ * Diagnostic channels. They are switched on by the same setting, by their exact name, but no
+ * component logs under them.
+ */
 export const diagnosticChannels = [
   'peer_dial',
   'peer_dial_policy',
@@ -93,15 +100,22 @@ export function moduleName(scope: string): string {
 export interface LogScopes {
   readonly components: LogComponents
   /**
-   * Whether a configured debug scope selects the component that logs under `scope`. A plain string prefix test, with or without the
-   * leading `mpreg.`, against the scope and each alias: `fabric.queue` selects `fabric.queue_federation` too. Blank selects nothing.
+   * Whether a configured debug scope selects the component that logs under `scope`. A plain string
+   * prefix test, with or without the leading `mpreg.`, against the scope and each alias:
+   * `fabric.queue` selects `fabric.queue_federation` too. Blank selects nothing.
    */
   selects(configured: string, scope: string): boolean
-  /** One sentence for each configured debug scope that shows nothing: no component has that name, or none of those it selects exists. */
+  /**
+   * One sentence for each configured debug scope that shows nothing: no component has that name, or
+   * none of those it selects exists.
+   */
   warnings(configured: readonly string[]): string[]
 }
 
-/** @param ofSystems what the systems of a node declare; takes the place of what this version says it does not have */
+/**
+ * @param ofSystems what the systems of a node declare; takes the place of what this version says it
+ *   does not have
+ */
 export function createLogScopes(...ofSystems: readonly LogComponents[]): LogScopes {
   const components: LogComponents = Object.assign({}, logComponents, ...ofSystems)
   const all = Object.keys(components)

@@ -1,5 +1,6 @@
 /**
- * testing: fabrics for tests, on the sockets of this machine. Start at socket-fabric.ts; topology.ts arranges nodes for it and for the simulator.
+ * testing: fabrics for tests, on the sockets of this machine. Start at socket-fabric.ts;
+ * topology.ts arranges nodes for it and for the simulator.
  */
 
 export { freePorts } from './free-ports.ts'

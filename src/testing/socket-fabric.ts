@@ -1,6 +1,6 @@
 /**
- * A fabric on real sockets, in the process of the test. All that passes between its nodes is what passes between machines; only who can reach
- * whom is decided here, where a node dials.
+ * A fabric on real sockets, in the process of the test. All that passes between its nodes is what
+ * passes between machines; only who can reach whom is decided here, where a node dials.
  */
 import { createRealEnv, silentLog } from '../base/index.ts'
 import {
@@ -43,30 +43,41 @@ export interface SocketFabric extends AsyncDisposable {
   readonly nodes: readonly Node[]
   /** @throws Error when it is down */
   node(index: number): Node
-  /** Where a node listens; the same after a restart. @throws Error before its first start */
+  /**
+   * Where a node listens; the same after a restart.
+   * @throws Error before its first start
+   */
   url(index: number): string
   /** Starts a node that is down, on the port it had. */
   start(index: number): Promise<void>
   /** In good order, with GOODBYE. */
   stop(index: number): Promise<void>
   /**
-   * Without GOODBYE: the others see its connections end, list it no more, and know its functions for another ten seconds. Resolves when its port is
-   * free.
+   * Without GOODBYE: the others see its connections end, list it no more, and know its functions
+   * for another ten seconds. Resolves when its port is free.
    */
   crash(index: number): Promise<void>
-  /** Every group reaches only itself; nodes in none form one more. Connections between groups end. */
+  /**
+   * Every group reaches only itself; nodes in none form one more. Connections between groups end.
+   */
   partition(...groups: readonly (readonly number[])[]): void
   /** Ends the partition. */
   heal(): void
   /** True when all live nodes list one another and hold the same catalog. */
   converged(): boolean
-  /** Waits until {@link converged}. @throws WaitTimeoutError */
+  /**
+   * Waits until {@link converged}.
+   * @throws WaitTimeoutError
+   */
   agreement(limitMs?: number): Promise<void>
   /** Stops all nodes. */
   close(): Promise<void>
 }
 
-/** What a test wants of a node that nothing else is said of: quick to find others, and to forget those that crashed, and silent. */
+/**
+ * What a test wants of a node that nothing else is said of: quick to find others, and to forget
+ * those that crashed, and silent.
+ */
 const SETTINGS: SettingsInput = {
   host: '127.0.0.1',
   port: 0,

@@ -1,4 +1,7 @@
-/** How the nodes of a fabric are arranged: who can reach whom, who dials whom, and in which clusters they are. */
+/**
+ * How the nodes of a fabric are arranged: who can reach whom, who dials whom, and in which clusters
+ * they are.
+ */
 import type { SettingsInput } from '../node/index.ts'
 
 export interface Topology {
@@ -12,7 +15,10 @@ export interface Topology {
   settings?(index: number): SettingsInput
 }
 
-/** Each node reaches the one before it and the one after it only, so that a call from one end to the other passes all. */
+/**
+ * Each node reaches the one before it and the one after it only, so that a call from one end to the
+ * other passes all.
+ */
 export function line(nodes: number): Topology {
   return {
     nodes,
@@ -41,7 +47,8 @@ export function star(nodes: number): Topology {
 }
 
 /**
- * Clusters with bridges between some of them. The nodes are numbered cluster by cluster, in the order in which the clusters are named.
+ * Clusters with bridges between some of them. The nodes are numbered cluster by cluster, in the
+ * order in which the clusters are named.
  * @param sizes number of nodes by cluster
  * @param bridges pairs of clusters that are linked. Default: all pairs
  * @throws RangeError for a bridge to a cluster that is not named
@@ -77,7 +84,10 @@ export function clusters(
   }
 }
 
-/** Settings of a node of `clusterId` that links to nodes of `neighbours`, and carries traffic of `admitted`. */
+/**
+ * Settings of a node of `clusterId` that links to nodes of `neighbours`, and carries traffic of
+ * `admitted`.
+ */
 export function bridgedTo(
   clusterId: string,
   neighbours: readonly string[],

@@ -1,4 +1,6 @@
-/** Test fabrics whose nodes have the types of an API, or the systems that their settings switch on. */
+/**
+ * Test fabrics whose nodes have the types of an API, or the systems that their settings switch on.
+ */
 import type { Callable, FunctionName, FunctionsOf, Implementation } from '../client/for-nodes.ts'
 import type { Client, TypedClient } from '../client/index.ts'
 import type { NamedSystems, Node, TypedNode } from '../node/index.ts'
@@ -41,7 +43,10 @@ export interface SocketFabricOf<N> extends Omit<SocketFabric, 'node' | 'nodes'> 
   node(index: number): N
 }
 
-/** The nodes and clients of a test fabric with the types of an API. @template On the systems that the settings switch on */
+/**
+ * The nodes and clients of a test fabric with the types of an API.
+ * @template On the systems that the settings switch on
+ */
 export interface TypedTestFabric<A, On extends keyof NamedSystems = never>
   extends Omit<Fabric<Client>, 'call' | 'client' | 'node' | 'opening' | 'register'> {
   node(index: number): TypedNode<A, On>

@@ -1,6 +1,12 @@
-/** Longest time between two looks, ms. They begin close together, and grow apart with the time that has passed: looking costs, too. */
+/**
+ * Longest time between two looks, ms. They begin close together, and grow apart with the time that
+ * has passed: looking costs, too.
+ */
 const PAUSE_MS_MAX = 100
-/** Long enough for a machine that has other things to do: it only matters when the state never comes. */
+/**
+ * Long enough for a machine that has other things to do: it only matters when the state never
+ * comes.
+ */
 const LIMIT_MS = 60_000
 
 export class WaitTimeoutError extends Error {

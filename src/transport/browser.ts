@@ -1,10 +1,11 @@
 /**
- * The browser-safe part of transport: the interface, its errors, and a dialer over the platform's own WebSocket. Nothing here, nor anything it
- * imports, needs Node.js.
+ * The browser-safe part of transport: the interface, its errors, and a dialer over the platform's
+ * own WebSocket. Nothing here, nor anything it imports, needs Node.js.
  *
  * ```ts
  * const connection = await dialNativeWebSocket('wss://node.example.org:10001', { authToken })
- * connection.attach({ message: (text) => handle(text), malformed: () => {}, close: (info) => reconnect(info) })
+ * connection.attach({ message: (text) => handle(text), malformed: () => {},
+ *   close: (info) => reconnect(info) })
  * ```
  */
 

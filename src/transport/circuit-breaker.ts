@@ -1,10 +1,11 @@
 /**
- * Circuit breaker (M. Nygard, Release It!, ch. "Stability Patterns"): stops requests to an endpoint that keeps failing, and tries again after a
- * while.
+ * Circuit breaker (M. Nygard, Release It!, ch. "Stability Patterns"): stops requests to an endpoint
+ * that keeps failing, and tries again after a while.
  *
- * `closed` lets everything pass and counts consecutive failures; at the threshold it becomes `open` and refuses. The first request after the
- * recovery time turns it `half_open`: trials pass, enough successes close it, any failure opens it again. A success that arrives while it is open
- * closes it at once.
+ * `closed` lets everything pass and counts consecutive failures; at the threshold it becomes `open`
+ * and refuses. The first request after the recovery time turns it `half_open`: trials pass, enough
+ * successes close it, any failure opens it again. A success that arrives while it is open closes it
+ * at once.
  */
 
 import { type Clock, defined, type LogScope } from '../base/index.ts'
@@ -67,7 +68,10 @@ export class CircuitBreaker {
     return this.#state
   }
 
-  /** Whether the caller may send now. After the recovery time, this call makes an open breaker half open. */
+  /**
+   * Whether the caller may send now. After the recovery time, this call makes an open breaker half
+   * open.
+   */
   mayExecute(): boolean {
     if (this.#state !== 'open') return true
     if (this.#clock.monotonic() - this.#failedAtMs <= this.#options.recoveryTimeoutMs) return false

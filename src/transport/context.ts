@@ -1,11 +1,16 @@
-/** Shared by all transports of one process: clock and log, the keep-alive timer, default limits and all counters. */
+/**
+ * Shared by all transports of one process: clock and log, the keep-alive timer, default limits and
+ * all counters.
+ */
 
 import type { Env, LogScope } from '../base/index.ts'
 import { DEFAULT_LIMITS } from './constants.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { Limits } from './transport.ts'
 
-/** Totals since the process started; open connections are counted by the listeners and the network. */
+/**
+ * Totals since the process started; open connections are counted by the listeners and the network.
+ */
 export class TransportCounters {
   accepted = 0
   dialed = 0

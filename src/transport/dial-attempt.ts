@@ -1,4 +1,7 @@
-/** One attempt to connect. It ends once: with a connection, an error, the abort of its caller or its timeout, whichever comes first. */
+/**
+ * One attempt to connect. It ends once: with a connection, an error, the abort of its caller or its
+ * timeout, whichever comes first.
+ */
 import type { Cancel } from '../base/index.ts'
 import { CONNECT_TIMEOUT_MS } from './constants.ts'
 import type { TransportContext } from './context.ts'

@@ -1,8 +1,10 @@
 /**
- * Errors between two processes: one class per cause, each with a stable `code` and one line that says what happened.
+ * Errors between two processes: one class per cause, each with a stable `code` and one line that
+ * says what happened.
  *
- * {@link TransportError} is the root; {@link TransportConnectionError} means "no usable connection", {@link TransportTimeoutError} "the deadline
- * passed". No error of this room contains a credential, a query string or a stack trace of the other side.
+ * {@link TransportError} is the root; {@link TransportConnectionError} means "no usable
+ * connection", {@link TransportTimeoutError} "the deadline passed". No error of this room contains
+ * a credential, a query string or a stack trace of the other side.
  */
 
 export interface TransportErrorOptions extends ErrorOptions {
@@ -36,12 +38,18 @@ export class TransportTimeoutError extends TransportError {
   }
 }
 
-/** How far a dial came before its time was over: a stopped process still has connections accepted by its kernel, a dead machine has not. */
+/**
+ * How far a dial came before its time was over: a stopped process still has connections accepted by
+ * its kernel, a dead machine has not.
+ */
 export function howFar(wasAccepted: boolean): string {
   return wasAccepted ? 'it was accepted, and not answered' : 'nothing answers at that address'
 }
 
-/** A message over the size limit. Thrown by `send` it leaves the connection unharmed; inbound it closes the connection with 1009. */
+/**
+ * A message over the size limit. Thrown by `send` it leaves the connection unharmed; inbound it
+ * closes the connection with 1009.
+ */
 export class MessageTooLargeError extends TransportError {
   readonly bytes: number
   readonly bytesMax: number
@@ -68,7 +76,10 @@ export class StreamAbortedError extends TransportError {
   }
 }
 
-/** The other side does not read fast enough: its outbound buffer passed the limit, or it took or answered nothing for too long. */
+/**
+ * The other side does not read fast enough: its outbound buffer passed the limit, or it took or
+ * answered nothing for too long.
+ */
 export class SlowConsumerError extends TransportConnectionError {
   readonly bufferedBytes: number
 
@@ -85,7 +96,10 @@ export class ProtocolViolationError extends TransportError {
   }
 }
 
-/** The other side refused the connection: missing or wrong credentials, a forbidden origin, or no room. */
+/**
+ * The other side refused the connection: missing or wrong credentials, a forbidden origin, or no
+ * room.
+ */
 export class AccessDeniedError extends TransportConnectionError {
   /** HTTP status of the refusal. */
   readonly status: number
@@ -96,7 +110,9 @@ export class AccessDeniedError extends TransportConnectionError {
   }
 }
 
-/** A certificate or key that is missing, unreadable, expired, untrusted or issued for another name. */
+/**
+ * A certificate or key that is missing, unreadable, expired, untrusted or issued for another name.
+ */
 export class CertificateError extends TransportConnectionError {
   constructor(message: string, options: ErrorOptions = {}) {
     super(message, { code: 'CERTIFICATE', ...options })

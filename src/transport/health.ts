@@ -1,8 +1,10 @@
 /**
- * The health of a connection as one number between 0 and 1, and that of an endpoint, from its connections.
+ * The health of a connection as one number between 0 and 1, and that of an endpoint, from its
+ * connections.
  *
- * The score weighs success over the whole life (0.4), speed (up to 0.3), success in the last five minutes (0.2) and steadiness of the
- * latency (0.1). Everything is computed from what was recorded; an unused connection scores 1.
+ * The score weighs success over the whole life (0.4), speed (up to 0.3), success in the last five
+ * minutes (0.2) and steadiness of the latency (0.1). Everything is computed from what was recorded;
+ * an unused connection scores 1.
  */
 
 import { BoundedQueue, type Clock, SlidingWindow } from '../base/index.ts'

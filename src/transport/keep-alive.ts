@@ -1,11 +1,13 @@
 /**
  * Keep-alive of thousands of connections with one timer.
  *
- * Each connection knows when its next ping is due and since when it has waited for a pong; one periodic timer checks them all. The first ping of a
- * connection is sent at a random point of the interval, so that connections opened together are not pinged together.
+ * Each connection knows when its next ping is due and since when it has waited for a pong; one
+ * periodic timer checks them all. The first ping of a connection is sent at a random point of the
+ * interval, so that connections opened together are not pinged together.
  *
- * Time is counted by this timer, not by the clock. If this process itself stood still (a long computation, a suspended machine), the pongs wait
- * unread in the kernel, and the peers are not at fault.
+ * Time is counted by this timer, not by the clock. If this process itself stood still (a long
+ * computation, a suspended machine), the pongs wait unread in the kernel, and the peers are not at
+ * fault.
  */
 
 import type { Cancel, Env } from '../base/index.ts'

@@ -12,7 +12,10 @@ export function latencyShare(latenciesMs: readonly number[]): number {
   return meanMs < 200 ? 0.15 : 0.05
 }
 
-/** 1 minus the coefficient of variation, with everything below 0.1 counted as steady; 1 while there are fewer than ten samples. */
+/**
+ * 1 minus the coefficient of variation, with everything below 0.1 counted as steady; 1 while there
+ * are fewer than ten samples.
+ */
 export function steadiness(latenciesMs: readonly number[]): number {
   if (latenciesMs.length < SAMPLES_MIN) return 1
   const meanMs = mean(latenciesMs)

@@ -1,4 +1,7 @@
-/** The common part of all listeners: binds an address, tracks its connections, and closes them at the end. */
+/**
+ * The common part of all listeners: binds an address, tracks its connections, and closes them at
+ * the end.
+ */
 
 import type { AddressInfo, Server } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
@@ -77,7 +80,8 @@ function bind(server: Server, options: ListenOptions): Promise<void> {
     const exclusive = options.isShared !== true
     server.listen({ host: options.host, port: options.port, exclusive }, () => {
       server.off('error', onError)
-      // In a later turn: a program that starts many nodes one after another would otherwise let none of them accept a connection meanwhile.
+      // In a later turn: a program that starts many nodes one after another would otherwise let
+      // none of them accept a connection meanwhile.
       setImmediate(resolve)
     })
   })

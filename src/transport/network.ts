@@ -35,7 +35,10 @@ export interface NetworkSnapshot extends Readonly<TransportCounters> {
 }
 
 export interface SocketNetwork extends Network {
-  /** Accepts WebSockets on an HTTP server that the caller runs. @internal */
+  /**
+   * Accepts WebSockets on an HTTP server that the caller runs.
+   * @internal
+   */
   upgrades(options: UpgradeOptions, accept: (connection: Connection) => void): Upgrades
   snapshot(): NetworkSnapshot
 }

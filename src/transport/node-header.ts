@@ -1,4 +1,7 @@
-/** A node that connects says who it is, so that one with a wrong credential can be named. Nobody believes it for more than that. */
+/**
+ * A node that connects says who it is, so that one with a wrong credential can be named. Nobody
+ * believes it for more than that.
+ */
 const HEADER = 'x-mpreg-node'
 /** URL, and the name in the encoding of URLs. */
 const VALUE = /^(\w{2,5}:\/\/[\w.:[\]-]{1,260})(?: ([\w.~!*'()%-]{1,300}))?$/

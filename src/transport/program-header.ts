@@ -1,4 +1,7 @@
-/** A client that connects says which program it belongs to, so that operators know whom they see. Nobody believes it for more than that. */
+/**
+ * A client that connects says which program it belongs to, so that operators know whom they see.
+ * Nobody believes it for more than that.
+ */
 const HEADER = 'x-mpreg-program'
 /** Program and host in the encoding of URLs: `mailer/4711@host-3`. */
 const VALUE = /^([\w.~!*'()%-]{1,300})\/(\d{1,10})@([\w.~!*'()%-]{1,300})$/

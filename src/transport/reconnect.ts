@@ -1,5 +1,6 @@
 /**
- * A connection that comes back: dials, redials with growing, jittered delays, and reports each attempt to its owner.
+ * A connection that comes back: dials, redials with growing, jittered delays, and reports each
+ * attempt to its owner.
  *
  * ```ts
  * const link = new Reconnector({ env, dial: (signal) => network.dial(url, { signal }) }, {
@@ -9,7 +10,8 @@
  * link.start()
  * ```
  *
- * A connection that ends soon after it was made counts as a failed attempt: a server that accepts and drops at once must not be flooded with dials.
+ * A connection that ends soon after it was made counts as a failed attempt: a server that accepts
+ * and drops at once must not be flooded with dials.
  */
 
 import type { Cancel, Env } from '../base/index.ts'
@@ -25,11 +27,17 @@ export interface ReconnectorDeps {
 export interface ReconnectorOptions {
   /** Receivers for a fresh connection; called before its first message. */
   handlers(connection: Connection): ConnectionHandlers
-  /** An attempt failed or the connection ended, and the next attempt has to wait. @param closed how it ended; undefined after an attempt that failed */
+  /**
+   * An attempt failed or the connection ended, and the next attempt has to wait.
+   * @param closed how it ended; undefined after an attempt that failed
+   */
   onWaiting(error: Error, closed: CloseInfo | undefined): void
 }
 
-/** A connection that lived this long resets the count of failures, ms. A server that drops every new one must not reach it. */
+/**
+ * A connection that lived this long resets the count of failures, ms. A server that drops every new
+ * one must not reach it.
+ */
 const STABLE_MS = 5_000
 
 export class Reconnector {

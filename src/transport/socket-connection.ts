@@ -1,14 +1,17 @@
 /**
- * The common part of every connection over a real socket, whatever its framing: delivers messages, limits the outbound buffer, and ends exactly
- * once.
+ * The common part of every connection over a real socket, whatever its framing: delivers messages,
+ * limits the outbound buffer, and ends exactly once.
  *
- * Back-pressure: if an accepted client sends requests without reading its answers, reading from it pauses while more than half of its buffer is in
- * use. The client is dropped when the buffer overflows nevertheless, or when it takes nothing for two minutes. Reading from nodes is never paused for
- * that: two nodes that pause each other would wait for ever.
+ * Back-pressure: if an accepted client sends requests without reading its answers, reading from it
+ * pauses while more than half of its buffer is in use. The client is dropped when the buffer
+ * overflows nevertheless, or when it takes nothing for two minutes. Reading from nodes is never
+ * paused for that: two nodes that pause each other would wait for ever.
  *
- * Fairness: when the messages of one connection have taken some time, reading from it pauses until all others have been read from.
+ * Fairness: when the messages of one connection have taken some time, reading from it pauses until
+ * all others have been read from.
  *
- * There are thousands of these and most are idle, so state is in plain fields and event listeners are shared functions.
+ * There are thousands of these and most are idle, so state is in plain fields and event listeners
+ * are shared functions.
  */
 
 import { isUtf8 } from 'node:buffer'
@@ -43,7 +46,10 @@ export interface ConnectionInit {
   readonly headers: Readonly<Record<string, string>>
   readonly identity: RemoteIdentity
   readonly limits: Limits
-  /** Called once, when the connection has ended: listeners and networks count their connections with it. */
+  /**
+   * Called once, when the connection has ended: listeners and networks count their connections with
+   * it.
+   */
   readonly onClosed: (connection: Connection) => void
 }
 
@@ -72,9 +78,14 @@ export abstract class SocketConnection implements Connection {
   #isYielding = false
   /** False for a program with one connection to a node: it has no other to read from. */
   readonly #takesTurns: boolean
-  /** Messages that were read together with the one that paused reading; at most those of one read. */
+  /**
+   * Messages that were read together with the one that paused reading; at most those of one read.
+   */
   #queued: (string | Error)[] | undefined
-  /** Set while {@link #paused} for back-pressure: the bytes waiting at the last check, and when that number last fell. */
+  /**
+   * Set while {@link #paused} for back-pressure: the bytes waiting at the last check, and when that
+   * number last fell.
+   */
   #stalledBytes = 0
   #stalledSinceMs = 0
   /** Why this side closes the connection, set before the socket is closed. */
@@ -154,7 +165,10 @@ export abstract class SocketConnection implements Connection {
     this.startClose(code, reason)
   }
 
-  /** Ends the connection for a reason of this side. The close handler gets that reason, whatever the other side answers. */
+  /**
+   * Ends the connection for a reason of this side. The close handler gets that reason, whatever the
+   * other side answers.
+   */
   protected discard(code: number, error: Error): void {
     if (this.#state === 'closed') return
     const wasOpen = this.#state === 'open'
@@ -183,7 +197,10 @@ export abstract class SocketConnection implements Connection {
     if (this.#state === 'open') this.#state = 'closing'
   }
 
-  /** Starts the orderly close of the layer below, and destroys the socket when the other side takes too long. */
+  /**
+   * Starts the orderly close of the layer below, and destroys the socket when the other side takes
+   * too long.
+   */
   protected abstract startClose(code: number, reason: string): void
   protected abstract pauseReading(): void
   protected abstract resumeReading(): void
@@ -273,7 +290,10 @@ export abstract class SocketConnection implements Connection {
     this.#deliverClose()
   }
 
-  /** Drops a connection that has taken nothing for too long. Called by the keep-alive timer while reading is paused. */
+  /**
+   * Drops a connection that has taken nothing for too long. Called by the keep-alive timer while
+   * reading is paused.
+   */
   protected sweepStall(nowMs: number): void {
     if (!this.#paused || this.#stalledBytes === 0) return
     const waiting = this.writer.bufferedBytes
@@ -289,7 +309,10 @@ export abstract class SocketConnection implements Connection {
     }
   }
 
-  /** True while reading is paused for back-pressure; then nothing arrives from the other side, not even a pong. */
+  /**
+   * True while reading is paused for back-pressure; then nothing arrives from the other side, not
+   * even a pong.
+   */
   protected get isPaused(): boolean {
     return this.#paused
   }
@@ -368,12 +391,18 @@ export abstract class SocketConnection implements Connection {
   }
 }
 
-/** The turn of the connection that is being read from. Messages are handled while it is read, so there is never more than one. */
+/**
+ * The turn of the connection that is being read from. Messages are handled while it is read, so
+ * there is never more than one.
+ */
 const turn = {
   startedMs: 0,
   /** The first message of a turn needs no look at the clock. */
   hasMessages: false,
-  /** The system may pass on another chunk at once. Otherwise the turn ends with its last message, and a pause after it would only cost time. */
+  /**
+   * The system may pass on another chunk at once. Otherwise the turn ends with its last message,
+   * and a pause after it would only cost time.
+   */
   mayContinue: false,
 }
 
@@ -386,7 +415,10 @@ function startTurn(mayContinue = false): void {
   turn.mayContinue = mayContinue
 }
 
-/** TLS passes on each record of a read as a chunk, however short. A socket that was paused passes on its buffered chunks in a row. */
+/**
+ * TLS passes on each record of a read as a chunk, however short. A socket that was paused passes on
+ * its buffered chunks in a row.
+ */
 function startTurnOfChunk(this: Socket, chunk: Buffer): void {
   startTurn(chunk.length >= FULL_CHUNK_BYTES || 'encrypted' in this || this.readableLength > 0)
 }
@@ -395,7 +427,10 @@ function endYield(connection: SocketConnection): void {
   connection.endYield()
 }
 
-/** Node.js runs immediates right after the reads of one poll. Only the next poll finds what has arrived on other sockets during those reads. */
+/**
+ * Node.js runs immediates right after the reads of one poll. Only the next poll finds what has
+ * arrived on other sockets during those reads.
+ */
 function endYieldAfterPoll(connection: SocketConnection): void {
   setImmediate(endYield, connection)
 }

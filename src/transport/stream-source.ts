@@ -16,7 +16,10 @@ export function bytesOf(piece: string | Uint8Array): Buffer {
     : Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength)
 }
 
-/** The whole source as one text. @throws MessageTooLargeError as soon as it exceeds `bytesMax`. */
+/**
+ * The whole source as one text.
+ * @throws MessageTooLargeError as soon as it exceeds `bytesMax`.
+ */
 export async function collectStream(source: StreamSource, bytesMax: number): Promise<string> {
   const whole = wholeOf(source)
   if (whole !== undefined) return whole.toString()

@@ -1,8 +1,10 @@
 /**
- * The transport interface: the common view of every kind of connection (WebSocket, TCP, TLS over either, memory).
+ * The transport interface: the common view of every kind of connection (WebSocket, TCP, TLS over
+ * either, memory).
  *
- * A connection carries whole messages; a message is one text (a UTF-8 JSON document). `send` never waits and never throws for a slow peer: all
- * writes of one turn of the event loop go together into a bounded buffer. If it overflows, the connection ends with a typed error.
+ * A connection carries whole messages; a message is one text (a UTF-8 JSON document). `send` never
+ * waits and never throws for a slow peer: all writes of one turn of the event loop go together into
+ * a bounded buffer. If it overflows, the connection ends with a typed error.
  */
 import type { NodeIdentity } from './node-header.ts'
 import type { DialingProgram } from './program-header.ts'
@@ -12,7 +14,10 @@ export type ConnectionKind = 'client' | 'internal'
 export type ProtocolId = 'ws' | 'wss' | 'tcp' | 'tcps' | 'memory'
 
 export interface CloseInfo {
-  /** WebSocket close code; for TCP its nearest equivalent: 1000 orderly, 1006 torn down, 1009 message too large. */
+  /**
+   * WebSocket close code; for TCP its nearest equivalent: 1000 orderly, 1006 torn down, 1009
+   * message too large.
+   */
   readonly code: number
   readonly reason: string
   /** Why, when it was not an orderly close. */
@@ -22,9 +27,15 @@ export interface CloseInfo {
 export interface ConnectionHandlers {
   /** One inbound message; called in order, one after another, never re-entrantly. */
   message(text: string): void
-  /** One inbound message that was lost: not valid UTF-8, or a stream its sender gave up. The connection stays open. */
+  /**
+   * One inbound message that was lost: not valid UTF-8, or a stream its sender gave up. The
+   * connection stays open.
+   */
   malformed(error: Error): void
-  /** One inbound message of a connection inside this process that was sent with `sendObject`. Never changed by the receiver. */
+  /**
+   * One inbound message of a connection inside this process that was sent with `sendObject`. Never
+   * changed by the receiver.
+   */
   object?(value: object): void
   /** Called exactly once, after the last message. */
   close(info: CloseInfo): void
@@ -65,30 +76,48 @@ export interface Connection {
   readonly isOpen: boolean
   /** Bytes accepted by `send` that the kernel has not taken yet. */
   readonly bufferedBytes: number
-  /** Bytes that have arrived, also of a message that is not complete; absent where nothing counts them. */
+  /**
+   * Bytes that have arrived, also of a message that is not complete; absent where nothing counts
+   * them.
+   */
   readonly receivedBytes?: number
   /** Sets the receiver of messages; must be called in the turn the connection was handed over. */
   attach(handlers: ConnectionHandlers): void
   /**
    * Queues one message. False (and nothing queued) when the connection is not open.
-   * @throws MessageTooLargeError when the text exceeds the connection's outbound limit; the connection is unharmed.
+   * @throws MessageTooLargeError when the text exceeds the connection's outbound limit; the
+   *   connection is unharmed.
    */
   send(text: string): boolean
-  /** Writes what was sent now, before the turn ends, so that the other side can start on it. Absent where nothing waits for the turn. */
+  /**
+   * Writes what was sent now, before the turn ends, so that the other side can start on it. Absent
+   * where nothing waits for the turn.
+   */
   flush?(): void
-  /** Only on connections inside one process: passes a message as a value, without printing and parsing it. Otherwise like {@link send}. */
+  /**
+   * Only on connections inside one process: passes a message as a value, without printing and
+   * parsing it. Otherwise like {@link send}.
+   */
   sendObject?(frame: OutboundObject): boolean
   /**
-   * Sends one message of unknown or very large size piece by piece (TCP stream mode; one ordinary message on WebSocket). Other messages
-   * sent meanwhile leave after it. When the source fails, the receiver's `malformed` is called and the promise rejects with the source's error.
+   * Sends one message of unknown or very large size piece by piece (TCP stream mode; one ordinary
+   * message on WebSocket). Other messages sent meanwhile leave after it. When the source fails, the
+   * receiver's `malformed` is called and the promise rejects with the source's error.
    */
   sendStream(source: StreamSource): Promise<void>
-  /** Round trip of the last keep-alive ping, ms; undefined before its pong, and where none is sent (TCP). */
+  /**
+   * Round trip of the last keep-alive ping, ms; undefined before its pong, and where none is sent
+   * (TCP).
+   */
   readonly roundTripMs?: number | undefined
-  /** Round trip of a transport-level ping, in milliseconds. @throws TransportTimeoutError after the heartbeat timeout. */
+  /**
+   * Round trip of a transport-level ping, in milliseconds.
+   * @throws TransportTimeoutError after the heartbeat timeout.
+   */
   ping(): Promise<number>
   /**
-   * Sets the largest message that is taken in from now on; where it is absent, nothing is limited. Streams may then be as large as the limits say.
+   * Sets the largest message that is taken in from now on; where it is absent, nothing is limited.
+   * Streams may then be as large as the limits say.
    */
   receiveUpTo?(bytesMax: number): void
   /** Orderly close: what was sent before is flushed first. Idempotent. */
@@ -116,32 +145,47 @@ export interface Listener {
   /** Open connections. */
   readonly connections: number
   readonly connectionsTotal: number
-  /** Checks the certificate files now instead of at the next poll. True when new certificates are in use. */
+  /**
+   * Checks the certificate files now instead of at the next poll. True when new certificates are in
+   * use.
+   */
   reloadCertificates(): Promise<boolean>
   /** Stops accepting, closes every connection with 1001, resolves when all are gone. */
   close(): Promise<void>
 }
 
-/** A node's access to the network. In production these are sockets; in a simulation, a modelled network. */
+/**
+ * A node's access to the network. In production these are sockets; in a simulation, a modelled
+ * network.
+ */
 export interface Network {
   listen(options: ListenOptions, accept: (connection: Connection) => void): Promise<Listener>
   dial(url: string, options?: DialOptions): Promise<Connection>
 }
 
 export interface TlsOptions {
-  /** PEM files. `certFile` and `keyFile`: own certificate (server identity, or client certificate for mutual TLS). */
+  /**
+   * PEM files. `certFile` and `keyFile`: own certificate (server identity, or client certificate
+   * for mutual TLS).
+   */
   readonly certFile?: string | undefined
   readonly keyFile?: string | undefined
   /** Trusted authorities: for a dialer besides those of the system, for a listener alone. */
   readonly caFile?: string | undefined
-  /** Dialer: verify chain and host name (default true). Listener: require and verify a client certificate (default false). */
+  /**
+   * Dialer: verify chain and host name (default true). Listener: require and verify a client
+   * certificate (default false).
+   */
   readonly verify?: boolean | undefined
 }
 
 export interface Limits {
   /** Largest inbound and outbound message, bytes. */
   readonly messageBytesMax: number
-  /** Largest inbound message and stream until {@link Connection.receiveUpTo} says otherwise, bytes; default: as above and below. */
+  /**
+   * Largest inbound message and stream until {@link Connection.receiveUpTo} says otherwise, bytes;
+   * default: as above and below.
+   */
   readonly receivedBytesMax?: number
   /** Largest inbound stream, bytes. */
   readonly streamBytesMax: number
@@ -165,16 +209,25 @@ export interface ListenOptions {
   /** WebSocket keep-alive: ping period and how long a pong may take. */
   readonly pingIntervalMs?: number
   readonly pongTimeoutMs?: number
-  /** TCP: an accepted connection that has brought no message after this time, and brings none now, is closed. Default 60 000; Infinity: never. */
+  /**
+   * TCP: an accepted connection that has brought no message after this time, and brings none now,
+   * is closed. Default 60 000; Infinity: never.
+   */
   readonly firstMessageTimeoutMs?: number
 }
 
 /** Checks each connection before it exists; see access.ts. */
 export interface AccessPolicy {
-  /** True when every connection must show a credential. TCP has no headers: such a listener then needs client certificates. */
+  /**
+   * True when every connection must show a credential. TCP has no headers: such a listener then
+   * needs client certificates.
+   */
   readonly credentialsRequired?: boolean
   check(request: AccessRequest): RemoteIdentity | AccessRefused
-  /** Takes the place of `check` for a request that shows a signed token, which takes a moment. Undefined: it shows none. */
+  /**
+   * Takes the place of `check` for a request that shows a signed token, which takes a moment.
+   * Undefined: it shows none.
+   */
   checkSigned?(request: AccessRequest): Promise<RemoteIdentity | AccessRefused> | undefined
 }
 
@@ -195,7 +248,10 @@ export interface DialOptions {
   readonly limits?: Partial<Limits> | undefined
   readonly authToken?: string | undefined
   readonly apiKey?: string | undefined
-  /** Of the node that dials. One that is refused for its credential is named by it where it is refused. */
+  /**
+   * Of the node that dials. One that is refused for its credential is named by it where it is
+   * refused.
+   */
   readonly node?: NodeIdentity | undefined
   /** Of the client that dials: nodes name it to operators. */
   readonly program?: DialingProgram | undefined

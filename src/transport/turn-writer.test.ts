@@ -9,7 +9,8 @@ class Sink implements ByteSink {
   writableLength = 0
 
   write(chunk: Uint8Array): boolean {
-    // A busy socket refers to the very bytes it was given: a writer that reuses them too early shows here.
+    // A busy socket refers to the very bytes it was given: a writer that reuses them too early
+    // shows here.
     this.writes.push(
       this.busy ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length) : Buffer.from(chunk),
     )
@@ -34,7 +35,10 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/** As in a socket's data event: synchronous code first, then the promises it settled. Returns what had left before the turn ended. */
+/**
+ * As in a socket's data event: synchronous code first, then the promises it settled. Returns what
+ * had left before the turn ended.
+ */
 async function busyTurn(writer: TurnWriter, sink: Sink): Promise<string[]> {
   let early: string[] = []
   await new Promise<void>((resolve) => {

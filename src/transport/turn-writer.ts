@@ -1,16 +1,19 @@
 /**
  * The outbound half of a connection: many sends, few writes.
  *
- * A system call costs more than encoding a small message, so the messages of one turn of the event loop are written together. They are encoded one
- * after another into one buffer, which is written when the turn ends: after all messages of the inbound chunk have been handled and all promise
- * continuations they caused have run. A single request or answer does not wait: the first message of a turn is written at once, unless the previous
- * turn had several.
+ * A system call costs more than encoding a small message, so the messages of one turn of the event
+ * loop are written together. They are encoded one after another into one buffer, which is written
+ * when the turn ends: after all messages of the inbound chunk have been handled and all promise
+ * continuations they caused have run. A single request or answer does not wait: the first message
+ * of a turn is written at once, unless the previous turn had several.
  *
- * A turn with many messages writes a piece now and then, so that the other side can start on it while the rest is encoded. Without that, a client
- * and a server with full pipelines take turns, and one of two cores is always idle.
+ * A turn with many messages writes a piece now and then, so that the other side can start on it
+ * while the rest is encoded. Without that, a client and a server with full pipelines take turns,
+ * and one of two cores is always idle.
  *
- * Nothing is allocated per message. Texts are encoded into pooled buffers, and a buffer returns to the pool as soon as the kernel has taken
- * everything (`writableLength` is 0); only a busy socket keeps its buffer.
+ * Nothing is allocated per message. Texts are encoded into pooled buffers, and a buffer returns to
+ * the pool as soon as the kernel has taken everything (`writableLength` is 0); only a busy socket
+ * keeps its buffer.
  *
  * An idle connection holds no buffer here.
  */
@@ -20,23 +23,35 @@ export interface Framing {
   /** Most bytes a frame adds to its payload. */
   readonly headerBytesMax: number
   /**
-   * Writes one whole frame at `offset` and returns where it ends. `target` has room for {@link headerBytesMax} plus the payload.
-   * `bytes` is the UTF-8 length of `text`, or -1 when it was not counted yet and there is room for three bytes a UTF-16 unit.
+   * Writes one whole frame at `offset` and returns where it ends. `target` has room for
+   * {@link headerBytesMax} plus the payload. `bytes` is the UTF-8 length of `text`, or -1 when it
+   * was not counted yet and there is room for three bytes a UTF-16 unit.
    */
   encode(text: string, bytes: number, target: Buffer, offset: number): number
 }
 
-/** The parts of a socket that are needed; `net.Socket`, `tls.TLSSocket` and any `Duplex` have them. */
+/**
+ * The parts of a socket that are needed; `net.Socket`, `tls.TLSSocket` and any `Duplex` have them.
+ */
 export interface ByteSink {
   readonly writableLength: number
   write(chunk: Uint8Array): boolean
 }
 
-/** One batch, bytes: as much as a kernel socket buffer takes at once, and small enough to keep a few dozen. */
+/**
+ * One batch, bytes: as much as a kernel socket buffer takes at once, and small enough to keep a few
+ * dozen.
+ */
 export const BATCH_BYTES = 64 * 1024
-/** A batch is written at this size already if the kernel takes it: large enough to be worth a system call. */
+/**
+ * A batch is written at this size already if the kernel takes it: large enough to be worth a system
+ * call.
+ */
 const PIECE_BYTES = 8 * 1024
-/** Buffers kept for reuse, and connections that may hold one before all are flushed early. This bounds the memory of a fan-out to thousands. */
+/**
+ * Buffers kept for reuse, and connections that may hold one before all are flushed early. This
+ * bounds the memory of a fan-out to thousands.
+ */
 const BATCHES_MAX = 64
 
 export class TurnWriter {
@@ -90,7 +105,10 @@ export class TurnWriter {
     return end - start
   }
 
-  /** Queues one frame that is encoded already, in order with everything sent before. The caller must not use the buffer any more. */
+  /**
+   * Queues one frame that is encoded already, in order with everything sent before. The caller must
+   * not use the buffer any more.
+   */
   sendFrame(frame: Uint8Array): void {
     if (this.#held !== undefined) {
       this.#held.push(frame)
@@ -151,7 +169,10 @@ export class TurnWriter {
     return this.#batch
   }
 
-  /** A message too large for a batch, or one that must wait for a stream, gets its own buffer of exactly its size. */
+  /**
+   * A message too large for a batch, or one that must wait for a stream, gets its own buffer of
+   * exactly its size.
+   */
   #sendApart(text: string, counted: number): number {
     const bytes = counted < 0 ? Buffer.byteLength(text) : counted
     const frame = Buffer.allocUnsafeSlow(this.#framing.headerBytesMax + bytes)
@@ -171,7 +192,8 @@ const batches: Buffer[] = []
 function openTurn(): void {
   if (turnOpen) return
   turnOpen = true
-  // A tick callback runs before promise continuations, so the detour by a microtask puts the end of the turn after all of them.
+  // A tick callback runs before promise continuations, so the detour by a microtask puts the end of
+  // the turn after all of them.
   queueMicrotask(armEndOfTurn)
 }
 

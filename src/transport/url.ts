@@ -11,7 +11,10 @@ export interface DialTarget {
   readonly port: number
 }
 
-/** @throws InvalidUrlError `Unsupported transport protocol: <scheme>; …` or `Invalid TCP URL: <url>`. */
+/**
+ * @throws InvalidUrlError `Unsupported transport protocol: <scheme>; …` or `Invalid TCP URL:
+ *   <url>`.
+ */
 export function parseDialUrl(given: string): DialTarget {
   const text = given.trim()
   const scheme = /^([a-z][a-z0-9+.-]*):/i.exec(text)?.[1]?.toLowerCase() ?? ''

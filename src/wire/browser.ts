@@ -1,4 +1,7 @@
-/** The part of wire that clients use: text in and out, no validators, so that it also runs in a browser. */
+/**
+ * The part of wire that clients use: text in and out, no validators, so that it also runs in a
+ * browser.
+ */
 
 export {
   EncodingError,

@@ -1,6 +1,7 @@
 /**
- * Errors: one class per cause, a stable `code`, and a sentence that says what happened, to what, and what to do next.
- * The RPC error object and its numbers are what crosses the wire; the classes are what code catches.
+ * Errors: one class per cause, a stable `code`, and a sentence that says what happened, to what,
+ * and what to do next. The RPC error object and its numbers are what crosses the wire; the classes
+ * are what code catches.
  */
 
 import { describeThrown } from '../base/index.ts'
@@ -16,7 +17,9 @@ export class InvalidOptionError extends MpregError {
   readonly code = 'invalid_option'
 }
 
-/** A function that handles a message of a queue did not end in its time. The message goes to others. */
+/**
+ * A function that handles a message of a queue did not end in its time. The message goes to others.
+ */
 export class HandlerTimeoutError extends MpregError {
   override readonly name = 'HandlerTimeoutError'
   readonly code = 'handler_timeout'
@@ -35,7 +38,10 @@ export interface RpcErrorObject {
   readonly explanation?: unknown
 }
 
-/** Numbers of RPC errors. Two of them have two meanings on the wire; the message shows which one is meant. */
+/**
+ * Numbers of RPC errors. Two of them have two meanings on the wire; the message shows which one is
+ * meant.
+ */
 export const RPC_CODES = {
   /** A `server` frame with an unknown `what`. */
   unknownServerMessage: 1000,
@@ -55,8 +61,8 @@ export const RPC_CODES = {
 } as const
 
 /**
- * A failure that is sent as it is. Handlers throw it to answer with their own code, message and details; the client throws it for every error
- * response.
+ * A failure that is sent as it is. Handlers throw it to answer with their own code, message and
+ * details; the client throws it for every error response.
  */
 export class RpcError extends MpregError {
   override readonly name: string = 'RpcError'
@@ -98,7 +104,10 @@ const CODE_NAMES = new Map<number, string>([
   [RPC_CODES.overloaded, 'overloaded'],
 ])
 
-/** A frame that is JSON but invalid for its role. `where` is the path of the first invalid member, `what` its fault: "is required". */
+/**
+ * A frame that is JSON but invalid for its role. `where` is the path of the first invalid member,
+ * `what` its fault: "is required".
+ */
 export class FrameError extends MpregError {
   override readonly name = 'ValidationError'
   readonly code = 'invalid_frame'
@@ -117,7 +126,10 @@ export class FrameError extends MpregError {
   }
 }
 
-/** `<ErrorClass>: <text>` for any thrown value: the last line of an execution error's details. One line, at most as long as a message may be. */
+/**
+ * `<ErrorClass>: <text>` for any thrown value: the last line of an execution error's details. One
+ * line, at most as long as a message may be.
+ */
 export function errorLine(error: unknown): string {
   const { message, name } = describeThrown(error)
   return `${name}: ${message}`.replace(/\s+/g, (blanks) => (/[\r\n]/.test(blanks) ? ' ' : blanks))

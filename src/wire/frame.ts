@@ -13,8 +13,9 @@ export interface Frame {
 const NOT_JSON = Symbol('not JSON')
 
 /**
- * The nesting of frames this long is checked before they are parsed: a parser takes ten times as long for brackets as for text. In shorter
- * frames only the parts that are passed on are checked, by the code that does so.
+ * The nesting of frames this long is checked before they are parsed: a parser takes ten times as
+ * long for brackets as for text. In shorter frames only the parts that are passed on are checked,
+ * by the code that does so.
  */
 const LONG_FRAME_CHARACTERS = 64 * 1024
 /** The nesting that frames of all roles add around the values they carry. */
@@ -48,8 +49,9 @@ const PROBE_HEAD = '{"role":"fabric-gossip","payload":{"message_id":"probe_'
 const PROBE_FRAME: Frame = Object.freeze({ role: 'fabric-gossip' })
 
 /**
- * Like {@link parseFrame}, but of a `fabric-message` or `fabric-bundle` only the role is read: a node that passes it on needs neither its
- * payload nor that it is valid JSON throughout. The same holds for a probe.
+ * Like {@link parseFrame}, but of a `fabric-message` or `fabric-bundle` only the role is read: a
+ * node that passes it on needs neither its payload nor that it is valid JSON throughout. The same
+ * holds for a probe.
  * @throws FrameError
  */
 export function glanceAtFrame(text: string): Frame {

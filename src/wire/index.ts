@@ -1,6 +1,7 @@
 /**
- * wire: everything that is sent over a connection: frame types, validators, encoders, error codes. No behaviour.
- * Start at rpc/rpc.ts for a request and its answer, and at codec/json.ts for how values stay lossless.
+ * wire: everything that is sent over a connection: frame types, validators, encoders, error codes.
+ * No behaviour. Start at rpc/rpc.ts for a request and its answer, and at codec/json.ts for how
+ * values stay lossless.
  */
 
 export * from './codec/canonical.ts'

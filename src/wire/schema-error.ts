@@ -1,4 +1,7 @@
-/** Checks a value with a schema of the program, and the error for one that does not fit. The error crosses the wire with its paths. */
+/**
+ * Checks a value with a schema of the program, and the error for one that does not fit. The error
+ * crosses the wire with its paths.
+ */
 import {
   isThenable,
   type ReportedIssue,
@@ -8,19 +11,27 @@ import {
 import { RpcError, type RpcErrorObject } from './errors.ts'
 
 export interface SchemaIssue {
-  /** To the wrong field, from the name of the parameter or from `payload`: `['order', 'items', 0, 'count']`. */
+  /**
+   * To the wrong field, from the name of the parameter or from `payload`: `['order', 'items', 0,
+   * 'count']`.
+   */
   readonly path: readonly (string | number)[]
   readonly message: string
 }
 
-/** As in HTTP. Functions may use the number for errors of their own: the details tell them apart. */
+/**
+ * As in HTTP. Functions may use the number for errors of their own: the details tell them apart.
+ */
 const UNPROCESSABLE = 422
 const ISSUES_MAX = 20
 const ISSUES_IN_MESSAGE = 3
 /** Of a key or a message, which may repeat the value. */
 const CHARACTERS_MAX = 200
 
-/** Arguments, a message of a queue or an event do not fit their schema. No function or handler has got them. */
+/**
+ * Arguments, a message of a queue or an event do not fit their schema. No function or handler has
+ * got them.
+ */
 export class SchemaError extends RpcError {
   override readonly name = 'SchemaError'
   override readonly code = 'schema_mismatch'

@@ -1,10 +1,11 @@
 /**
- * Trace context in frames: `traceparent` and `tracestate` as W3C has them, and `trace_hops`, the reports of the nodes passed so far, if
- * they were requested.
+ * Trace context in frames: `traceparent` and `tracestate` as W3C has them, and `trace_hops`, the
+ * reports of the nodes passed so far, if they were requested.
  *
- * Between nodes they are members of `headers.metadata`, which every implementation passes on unread. In a client's request they are members of the
- * frame, where unknown ones are ignored. In a publication they are headers of the message, which reach its subscribers. A frame without a context
- * has none of them.
+ * Between nodes they are members of `headers.metadata`, which every implementation passes on
+ * unread. In a client's request they are members of the frame, where unknown ones are ignored. In a
+ * publication they are headers of the message, which reach its subscribers. A frame without a
+ * context has none of them.
  */
 import { copiedText, type TraceContext } from '../base/index.ts'
 import { RawJson, withMembers } from './codec/json.ts'
@@ -29,7 +30,10 @@ export interface TraceHop {
 
 const PARENT = 'traceparent'
 const HOPS = 'trace_hops'
-/** As a rule these metadata contain only a traceparent; parsing them would cost more than all other work for a trace. */
+/**
+ * As a rule these metadata contain only a traceparent; parsing them would cost more than all other
+ * work for a trace.
+ */
 const ALONE = /^\{"traceparent":"([0-9a-f-]{55})"\}$/
 /** Version, trace id, span id, flags. Version 00 has exactly these; later ones may have more. */
 const TRACEPARENT =
@@ -37,10 +41,15 @@ const TRACEPARENT =
 const TRACEPARENT_CHARACTERS_MAX = 128
 /** The least length that W3C asks to pass on. */
 const TRACESTATE_CHARACTERS_MAX = 512
-/** Reports take a few hundred characters a hop. Beyond this limit they are dropped, not the message. */
+/**
+ * Reports take a few hundred characters a hop. Beyond this limit they are dropped, not the message.
+ */
 const HOPS_CHARACTERS_MAX = 64 * 1024
 
-/** The context among the members of a request, or the headers of a publication; undefined without a valid one. */
+/**
+ * The context among the members of a request, or the headers of a publication; undefined without a
+ * valid one.
+ */
 export function traceContextOf(members: {
   readonly traceparent?: unknown
   readonly tracestate?: unknown
@@ -100,7 +109,10 @@ function membersOf(metadata: RawJson): { readonly trace_hops?: unknown } {
   }
 }
 
-/** The metadata with this context in place of another, and everything else in it as it came. @param metadata JSON object */
+/**
+ * The metadata with this context in place of another, and everything else in it as it came.
+ * @param metadata JSON object
+ */
 export function withTraceContext(
   metadata: RawJson,
   { hops, traceparent, tracestate }: TraceContext,
@@ -133,7 +145,10 @@ export interface BundledTrace {
   readonly metadata: RawJson
 }
 
-/** The traced calls of a bundle of `count` calls, from its metadata. Invalid ones are left out; if there are more than calls, all are. */
+/**
+ * The traced calls of a bundle of `count` calls, from its metadata. Invalid ones are left out; if
+ * there are more than calls, all are.
+ */
 export function bundledTracesIn(metadata: RawJson, count: number): readonly BundledTrace[] {
   if (!metadata.text.startsWith(TRACES)) return NO_TRACES
   const laidOut = tracesAsPrinted(metadata.text)
@@ -154,7 +169,10 @@ export function bundledTracesIn(metadata: RawJson, count: number): readonly Bund
   })
 }
 
-/** Reads contexts as {@link metadataOfTraces} prints them; undefined: they have another layout, which is valid too. */
+/**
+ * Reads contexts as {@link metadataOfTraces} prints them; undefined: they have another layout,
+ * which is valid too.
+ */
 function tracesAsPrinted(text: string): readonly BundledTrace[] | undefined {
   const reader = new LayoutReader(text)
   const traces: BundledTrace[] = []

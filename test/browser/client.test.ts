@@ -1,4 +1,6 @@
-/** The client as pages get it: bundled, and run in a real Chromium against a node of this process. */
+/**
+ * The client as pages get it: bundled, and run in a real Chromium against a node of this process.
+ */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import path from 'node:path'
@@ -16,7 +18,10 @@ declare global {
   var mpreg: typeof Mpreg
 }
 
-/** Promised by docs/client.md, with some room. A page that imports `connect` alone gets no more than it needs. */
+/**
+ * Promised by docs/client.md, with some room. A page that imports `connect` alone gets no more than
+ * it needs.
+ */
 const LIMITS = {
   connect: { names: '{ connect }', bytesMax: 97_000, gzipBytesMax: 34_000 },
   everything: { names: '*', bytesMax: 119_000, gzipBytesMax: 41_500 },

@@ -1,6 +1,7 @@
 /**
- * A cluster of caches under load and faults, by a seed: lost messages, partitions, restarts, clocks that differ. All that programs see of strong operations is
- * recorded, and at the end, when everything works again, what each node holds.
+ * A cluster of caches under load and faults, by a seed: lost messages, partitions, restarts, clocks
+ * that differ. All that programs see of strong operations is recorded, and at the end, when
+ * everything works again, what each node holds.
  */
 import { createSeededRandom } from '../../src/base/index.ts'
 import { isNewer } from '../../src/systems/cache/copies/copy.ts'
@@ -48,7 +49,8 @@ export async function faultsOf({
     const text = keyText({ ...key, version: 'v1.0.0' })
     if (!isStrong) {
       if (kind === 'get') return void (await cache.get(key, { timeoutMs: 500 }))
-      // Asking others first whether there is something to delete would take time, in which the node may be cut off.
+      // Asking others first whether there is something to delete would take time, in which the node
+      // may be cut off.
       await (kind === 'put' ? cache.put(key, `${number}`) : cache.delete(key, { timeoutMs: 500 }))
       const written = copies.peek(text)
       const known = newest.get(text)

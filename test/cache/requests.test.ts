@@ -24,7 +24,10 @@ afterEach(async () => {
   await node.stop()
 })
 
-/** Sends a request as JSON text, so that numbers keep their spelling, and returns the answer as it arrived. */
+/**
+ * Sends a request as JSON text, so that numbers keep their spelling, and returns the answer as it
+ * arrived.
+ */
 async function answerTo(members: string): Promise<string> {
   session.send(`{"role":"cache-request","u":"r${++asked}",${members}}`)
   return session.next()

@@ -1,4 +1,7 @@
-/** `mpreg discovery` against a node that answers for itself: its rules, changed from the command line, and what they do to a query. */
+/**
+ * `mpreg discovery` against a node that answers for itself: its rules, changed from the command
+ * line, and what they do to a query.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'

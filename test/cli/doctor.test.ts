@@ -1,4 +1,7 @@
-/** What `mpreg doctor` says beside the dashboard of the node that it asks: the same problems, by the same names, with commands that work as printed. */
+/**
+ * What `mpreg doctor` says beside the dashboard of the node that it asks: the same problems, by the
+ * same names, with commands that work as printed.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,6 @@
-/** A monitoring service that answers with recorded bodies, or with what a test wants it to answer. */
+/**
+ * A monitoring service that answers with recorded bodies, or with what a test wants it to answer.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

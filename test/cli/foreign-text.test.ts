@@ -1,4 +1,7 @@
-/** Text that comes from elsewhere, in every place a command prints it: it is shown, and neither acts on the terminal nor looks like a line of ours. */
+/**
+ * Text that comes from elsewhere, in every place a command prints it: it is shown, and neither acts
+ * on the terminal nor looks like a line of ours.
+ */
 import { spawnSync } from 'node:child_process'
 import { closeSync, existsSync, openSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -1,4 +1,7 @@
-/** `mpreg queue` where something goes wrong: a node that stands still, a reader that has gone, an acknowledgement that comes too late. */
+/**
+ * `mpreg queue` where something goes wrong: a node that stands still, a reader that has gone, an
+ * acknowledgement that comes too late.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** `npm start` as people see it: each node in a process of its own, and a dashboard that says what the tour has left behind. */
+/**
+ * `npm start` as people see it: each node in a process of its own, and a dashboard that says what
+ * the tour has left behind.
+ */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,6 @@
-/** The tour of `npm start` with its nodes in this process; in tour.long.test.ts each has its own. */
+/**
+ * The tour of `npm start` with its nodes in this process; in tour.long.test.ts each has its own.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

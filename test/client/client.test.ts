@@ -305,7 +305,10 @@ describe('topics', () => {
   })
 })
 
-/** A scripted server: answers what `answer` returns, and can be taken down and brought up again on its port. */
+/**
+ * A scripted server: answers what `answer` returns, and can be taken down and brought up again on
+ * its port.
+ */
 async function scripted(
   answer: (frame: Record<string, unknown>, reply: (frame: object) => void) => void,
 ) {

@@ -1,4 +1,7 @@
-/** Calls that are read while they run, and calls that wait, as programs use them: on the node of the client, and over a chain of nodes. */
+/**
+ * Calls that are read while they run, and calls that wait, as programs use them: on the node of the
+ * client, and over a chain of nodes.
+ */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   type Call,

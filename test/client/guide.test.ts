@@ -1,4 +1,7 @@
-/** The guides tell the truth: their samples run, and print what the guide says they print. That they compile is shown with the packed package. */
+/**
+ * The guides tell the truth: their samples run, and print what the guide says they print. That they
+ * compile is shown with the packed package.
+ */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,7 +14,10 @@ import { GUIDES, samplesOf } from '../support/guide-samples.ts'
 const GUIDE_URL = 'ws://127.0.0.1:7400'
 const run = promisify(execFile)
 
-/** Runs all samples in one process, those of one guide after those of another and the node's first, and prints what each of them logged. */
+/**
+ * Runs all samples in one process, those of one guide after those of another and the node's first,
+ * and prints what each of them logged.
+ */
 const runner = `
 import { readFileSync, writeFileSync } from 'node:fs'
 import { format } from 'node:util'

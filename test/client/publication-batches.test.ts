@@ -26,7 +26,10 @@ async function busyClient(node: Node): Promise<Client> {
   return client
 }
 
-/** The roles of the frames that a plain subscriber gets before the result of a function that publishes four messages. */
+/**
+ * The roles of the frames that a plain subscriber gets before the result of a function that
+ * publishes four messages.
+ */
 async function rolesFor(node: Node, offer: object): Promise<string[]> {
   const socket = new WebSocket(node.url)
   onTestFinished(() => socket.terminate())

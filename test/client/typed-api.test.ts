@@ -1,4 +1,6 @@
-/** One interface types nodes and clients. The compiler checks this file: each `@ts-expect-error` is a mistake that it must find. */
+/**
+ * One interface types nodes and clients. The compiler checks this file: each `@ts-expect-error` is a mistake that it must find.
+ */
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, expectTypeOf, it } from 'vitest'

@@ -1,4 +1,7 @@
-/** A node in a process of its own. Its parent sends by how many seconds its wall clock is wrong; durations stay right. */
+/**
+ * A node in a process of its own. Its parent sends by how many seconds its wall clock is wrong;
+ * durations stay right.
+ */
 import type { SettingsInput } from '../../src/index.ts'
 
 const [settings, seconds] = process.argv.slice(2) as [string, string]

@@ -1,4 +1,7 @@
-/** A real node with its storage, whose clock somebody sets, and which is restarted with it. What should never come makes the test run out of time. */
+/**
+ * A real node with its storage, whose clock somebody sets, and which is restarted with it. What
+ * should never come makes the test run out of time.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

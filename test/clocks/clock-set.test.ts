@@ -1,4 +1,7 @@
-/** Somebody sets the clock of a machine while everything that waits, expires or recurs is under way. Right is what happens when nobody does. */
+/**
+ * Somebody sets the clock of a machine while everything that waits, expires or recurs is under way.
+ * Right is what happens when nobody does.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Client } from '../../src/client-node.ts'
 import type { Node } from '../../src/index.ts'

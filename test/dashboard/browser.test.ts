@@ -1,4 +1,7 @@
-/** The dashboard in a real Chromium. One serves all of its tests: to start it takes as long as ten of them. */
+/**
+ * The dashboard in a real Chromium. One serves all of its tests: to start it takes as long as ten
+ * of them.
+ */
 import { describe } from 'vitest'
 import { skipBrowser } from '../support/chromium.ts'
 import { testActing } from './acting-tests.ts'

@@ -1,4 +1,7 @@
-/** What the dashboard costs whoever looks at 2,000 nodes. Alone on the machine: it measures times and frames. */
+/**
+ * What the dashboard costs whoever looks at 2,000 nodes. Alone on the machine: it measures times
+ * and frames.
+ */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -16,7 +19,10 @@ const FIRST_LOAD_BYTES_MAX = 80_000
 const NODES_BYTES_MAX = 50_000
 const NODES_CPU_MS_MAX = 5
 const ASKED = 200
-/** Asks a number of times, one after the other, as a browser does, and prints the bytes of an answer. */
+/**
+ * Asks a number of times, one after the other, as a browser does, and prints the bytes of an
+ * answer.
+ */
 const ASKING = `
   const http = require('node:http')
   const [url, times] = process.argv.slice(1)
@@ -153,7 +159,8 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
   it('scrolls smoothly', async ({ annotate }) => {
     const { leave, page } = await visit(browser, `${model.url}nodes`)
     await page.locator('.long tbody tr').first().waitFor()
-    // Without a graphics processor the machine paints each frame: what it takes for plain text is nobody's fault.
+    // Without a graphics processor the machine paints each frame: what it takes for plain text is
+    // nobody's fault.
     const plainPage = await page.context().newPage()
     await plainPage.setContent(PLAIN_ROWS)
     const inWords = ({ median, p95 }: Frames): string =>

@@ -1,4 +1,7 @@
-/** The dashboard of real nodes: one in this process, whose page is looked at, and one in a process that can be killed. */
+/**
+ * The dashboard of real nodes: one in this process, whose page is looked at, and one in a process
+ * that can be killed.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { networkInterfaces, tmpdir } from 'node:os'
 import path from 'node:path'

@@ -1,4 +1,7 @@
-/** What an open page takes of its node in the long run. Alone on the machine: it measures the memory of this process. */
+/**
+ * What an open page takes of its node in the long run. Alone on the machine: it measures the memory
+ * of this process.
+ */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, onTestFinished } from 'vitest'

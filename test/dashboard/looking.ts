@@ -31,7 +31,8 @@ export function looking(): Looking {
     window = await openWindow(browser)
   })
   afterEach(async () => {
-    // The model in the window stays until another page replaces it: a blank page between costs half as much as that one.
+    // The model in the window stays until another page replaces it: a blank page between costs half
+    // as much as that one.
     for (const model of models) {
       if (window.page.url().startsWith(model.url)) continue
       models.delete(model)

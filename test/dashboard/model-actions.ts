@@ -1,4 +1,7 @@
-/** What can be done to the nodes and queues of a model: with a dry run, a name to repeat, and a way back, as a node has them. */
+/**
+ * What can be done to the nodes and queues of a model: with a dry run, a name to repeat, and a way
+ * back, as a node has them.
+ */
 import type {
   ActionCall,
   ClientRow,

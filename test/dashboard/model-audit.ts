@@ -1,4 +1,7 @@
-/** What people changed in the model: the same as among its changes, and one attempt that was refused. */
+/**
+ * What people changed in the model: the same as among its changes, and one attempt that was
+ * refused.
+ */
 import type { AuditRecord, Change } from '../../src/wire/index.ts'
 
 export function recordsOf(changes: readonly Change[]): AuditRecord[] {

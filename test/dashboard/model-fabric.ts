@@ -1,6 +1,6 @@
 /**
- * A fabric of any size for tests of the dashboard: what a node of it would know. One size, one fabric; all numbers are derived from it, so they agree
- * with each other.
+ * A fabric of any size for tests of the dashboard: what a node of it would know. One size, one
+ * fabric; all numbers are derived from it, so they agree with each other.
  */
 import type { CacheNumbers } from '../../src/systems/cache/monitoring/columns.ts'
 import type {

@@ -1,6 +1,7 @@
 /**
- * The monitoring service of a node among 2,000 modelled ones, in a process of its own: what it takes of a processor is not that of who asks. Prints its
- * address, and then each second the milliseconds that it has taken so far.
+ * The monitoring service of a node among 2,000 modelled ones, in a process of its own: what it
+ * takes of a processor is not that of who asks. Prints its address, and then each second the
+ * milliseconds that it has taken so far.
  */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { createMonitorService } from '../../src/http-api/index.ts'

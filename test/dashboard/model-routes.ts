@@ -1,4 +1,7 @@
-/** Routes and choices of the model: the cheapest way between two clusters, and where a call would run. */
+/**
+ * Routes and choices of the model: the cheapest way between two clusters, and where a call would
+ * run.
+ */
 import type {
   CandidateGroup,
   NodeRow,

@@ -1,4 +1,7 @@
-/** A model of a fabric behind the API of a node, with the built dashboard beside it: for sizes that no test can start, and for what no node does on demand. */
+/**
+ * A model of a fabric behind the API of a node, with the built dashboard beside it: for sizes that
+ * no test can start, and for what no node does on demand.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

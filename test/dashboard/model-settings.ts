@@ -1,4 +1,6 @@
-/** How the nodes of a model are configured: most alike, and one that somebody has changed by hand. */
+/**
+ * How the nodes of a model are configured: most alike, and one that somebody has changed by hand.
+ */
 import type { NodeRow, NodeSettings, SettingDifference } from '../../src/wire/index.ts'
 
 type Row = NodeSettings['settings'][number]

@@ -1,4 +1,7 @@
-/** What goes wrong in the model of a fabric: a node is gone, an event loop stands still, and a version is asked for that no node has. */
+/**
+ * What goes wrong in the model of a fabric: a node is gone, an event loop stands still, and a
+ * version is asked for that no node has.
+ */
 import type {
   CallRow,
   Change,

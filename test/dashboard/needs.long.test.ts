@@ -1,6 +1,7 @@
 /**
- * What somebody needs first who has never seen the dashboard: on real nodes, signed in with a token, and always on the page of another node than the
- * one that has the thing. Each test notes how many clicks and keys it takes from the overview on.
+ * What somebody needs first who has never seen the dashboard: on real nodes, signed in with a
+ * token, and always on the page of another node than the one that has the thing. Each test notes
+ * how many clicks and keys it takes from the overview on.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,6 @@
 /**
- * Runs in the page, so it is plain JavaScript for browsers: which texts are hard to read, with less than 4.5:1 between them and what is behind them.
+ * Runs in the page, so it is plain JavaScript for browsers: which texts are hard to read, with less
+ * than 4.5:1 between them and what is behind them.
  * @returns {string[]} the ratio and the text
  */
 export function paleTexts() {

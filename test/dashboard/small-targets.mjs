@@ -1,6 +1,7 @@
 /**
- * Runs in the page of a phone, so it is plain JavaScript for browsers: what can be tapped, and is less than 44 px high. Links within sentences are as
- * high as their line, and marks in charts lead to problems that are listed, too.
+ * Runs in the page of a phone, so it is plain JavaScript for browsers: what can be tapped, and is
+ * less than 44 px high. Links within sentences are as high as their line, and marks in charts lead
+ * to problems that are listed, too.
  * @returns {string[]} the height and the text
  */
 export function smallTargets() {

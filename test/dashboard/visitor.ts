@@ -60,11 +60,17 @@ interface Served {
 
 /** One window for many tests: to open it takes longer than most of what they look at. */
 export interface Window extends Visitor {
-  /** As in a new window of that width. @param address below `/ui/` */
+  /**
+   * As in a new window of that width.
+   * @param address below `/ui/`
+   */
   open(model: Served, address?: string, width?: number): Promise<Page>
   /** Goes on within the page, as links do. */
   follow(model: Served, address: string): Promise<void>
-  /** Goes on within the page if it shows this model: to load it anew takes longer than most tests. @param title of the page */
+  /**
+   * Goes on within the page if it shows this model: to load it anew takes longer than most tests.
+   * @param title of the page
+   */
   show(model: Served, address: string, title: string | RegExp, width?: number): Promise<Page>
 }
 

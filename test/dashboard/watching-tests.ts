@@ -1,4 +1,7 @@
-/** What the dashboard does while somebody looks and the fabric changes: it never says that all is well before it knows, and nothing moves under the pointer. */
+/**
+ * What the dashboard does while somebody looks and the fabric changes: it never says that all is
+ * well before it knows, and nothing moves under the pointer.
+ */
 import { expect, it } from 'vitest'
 import type { FunctionRow, Problem, QueueRow } from '../../src/wire/index.ts'
 import { breakIt, type Looking, mend } from './looking.ts'
@@ -185,7 +188,8 @@ export function testWatching(at: Looking): void {
     await page.getByRole('img', { name: 'served, and fails' }).waitFor()
     await at.window.follow(model, 'queues')
     await page.getByRole('row', { name: /^degraded orders/ }).waitFor()
-    // A consumer that hangs is named by its program, and an address that is a little wrong leads on.
+    // A consumer that hangs is named by its program, and an address that is a little wrong leads
+    // on.
     const [queue] = model.fabric.queues as [QueueRow]
     model.fabric.queues[0] = { ...queue, status: 'critical' }
     await at.window.follow(model, 'queues/alpha/ordres')

@@ -1,4 +1,7 @@
-/** The fabric that answers the questions of operators: front and shop in cluster alpha, till in cluster beta. */
+/**
+ * The fabric that answers the questions of operators: front and shop in cluster alpha, till in
+ * cluster beta.
+ */
 import { connect } from '../../src/index.ts'
 import { clusters, waitUntil } from '../../src/testing.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'

@@ -1,4 +1,6 @@
-/** The tools that start fabrics, in the sizes of the guide, and tests that their manifests repeat. */
+/**
+ * The tools that start fabrics, in the sizes of the guide, and tests that their manifests repeat.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * The tools that start fabrics, with as few nodes and as little time as show the point; fabrics.long.test.ts has the sizes of the guide. Most of it is
- * waiting, so they run side by side.
+ * The tools that start fabrics, with as few nodes and as little time as show the point;
+ * fabrics.long.test.ts has the sizes of the guide. Most of it is waiting, so they run side by side.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
@@ -225,7 +225,8 @@ describe('questions about services', { concurrent: true }, () => {
   })
 })
 
-// Not concurrent: it waits 60 s at most for a change, and the large fabrics above can starve this event loop on a busy machine.
+// Not concurrent: it waits 60 s at most for a change, and the large fabrics above can starve this
+// event loop on a busy machine.
 describe('the fabric lab', () => {
   it.each(['memory', 'ports', 'replication'])('measures %s', async (scenario) => {
     const { exitCode, report } = await useTool(fabricLab, { scenario, nodes: 2 })
@@ -253,7 +254,8 @@ it('Ctrl-C stops the nodes of a tool, and gives back their ports', {
     '--restart-interval',
     '0.1',
   ]
-  // It does not see the locks of the tests beside it, so it takes its ports from a part of the range that is for another worker.
+  // It does not see the locks of the tests beside it, so it takes its ports from a part of the
+  // range that is for another worker.
   const tool = startMpreg(words, { MPREG_PORT_LOCK_DIR: folder, VITEST_POOL_ID: '19' })
   // Also those of a node that is down at this moment, and about to start again.
   await tool.printed(/^restarting /m)

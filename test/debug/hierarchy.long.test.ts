@@ -1,4 +1,7 @@
-/** How evenly a hierarchy shares its calls. `mpreg debug advanced-topology-load-balance-probe` repeats it, and collects the figures that it prints. */
+/**
+ * How evenly a hierarchy shares its calls. `mpreg debug advanced-topology-load-balance-probe`
+ * repeats it, and collects the figures that it prints.
+ */
 import { expect, it } from 'vitest'
 import { linksOf, statesOf } from '../../src/debug/fabric/discovery-sample.ts'
 import { failingCoordinators, hierarchyPlaces } from '../../src/debug/fabric/hierarchy.ts'
@@ -24,7 +27,8 @@ it('a hierarchy shares its calls, and answers all of them when coordinators have
 
   const { answered, busiest } = await callAll(fabric)
   expect(answered).toBe(CALLS)
-  // A call goes to the nodes with the fewest connections, and nodes of a hierarchy differ in that: few of them get most calls.
+  // A call goes to the nodes with the fewest connections, and nodes of a hierarchy differ in that:
+  // few of them get most calls.
   print(`Load balancing: ${Math.round((100 * CALLS) / local.length / busiest)}%`)
 
   const near = [...hopsFrom(fabric.url(TOP), linksOf(statesOf(fabric))).values()].filter(
@@ -38,7 +42,10 @@ it('a hierarchy shares its calls, and answers all of them when coordinators have
   expect(after.answered).toBe(CALLS)
 })
 
-/** Calls from the top, many at a time. @returns how many had an answer, and how many of them from the node that answered most */
+/**
+ * Calls from the top, many at a time.
+ * @returns how many had an answer, and how many of them from the node that answered most
+ */
 async function callAll(
   fabric: SocketFabric,
 ): Promise<{ readonly answered: number; readonly busiest: number }> {

@@ -1,4 +1,7 @@
-/** Each question of docs/operations.md is answered by its command, as it stands there, in a fabric of three nodes and two clusters. */
+/**
+ * Each question of docs/operations.md is answered by its command, as it stands there, in a fabric
+ * of three nodes and two clusters.
+ */
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -1,4 +1,7 @@
-/** The tools that run tests, on the small tests in runs/. Each run is a Vitest of its own: suite.long.test.ts has more of them. */
+/**
+ * The tools that run tests, on the small tests in runs/. Each run is a Vitest of its own:
+ * suite.long.test.ts has more of them.
+ */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'

@@ -1,4 +1,7 @@
-/** A sample of the measure: diagnosis.long.test.ts has all kinds of faults, and `node test/diagnosis/measure.ts` prints what it finds. */
+/**
+ * A sample of the measure: diagnosis.long.test.ts has all kinds of faults, and `node
+ * test/diagnosis/measure.ts` prints what it finds.
+ */
 import { describe, expect, it } from 'vitest'
 import { complaintsOf } from './report.ts'
 import { runSeed } from './run-seed.ts'

@@ -1,12 +1,16 @@
 /**
- * A network between processes of this machine that can be cut in two. Every node is reached through it, also by nodes of its own side; so it finds out
- * which process has dialled. What crosses the cut is swallowed: connections stay open, and nobody answers.
+ * A network between processes of this machine that can be cut in two. Every node is reached through
+ * it, also by nodes of its own side; so it finds out which process has dialled. What crosses the
+ * cut is swallowed: connections stay open, and nobody answers.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
 export interface DividedNetwork {
-  /** A port that leads to another one. @param side on which the node behind it is */
+  /**
+   * A port that leads to another one.
+   * @param side on which the node behind it is
+   */
   wayTo(port: number, side: string): Promise<number>
   cut(): void
   /** What was held up ends; new connections get through. */

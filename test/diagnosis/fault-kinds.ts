@@ -7,7 +7,10 @@ import type { Kind, Target } from './truth.ts'
 /** A fault that has begun. */
 export interface Running {
   readonly target: Target
-  /** Nodes besides those of the target that have to stay as they are: a later fault there would end this one, or hide it. */
+  /**
+   * Nodes besides those of the target that have to stay as they are: a later fault there would end
+   * this one, or hide it.
+   */
   readonly needs?: readonly number[]
   /** In words, for the timeline. */
   readonly what: string

@@ -1,18 +1,23 @@
 /**
- * How often a node names the true cause. Simulated fabrics under load meet faults of life, and a node that is well itself is read every second, as an
- * operator would. The script knows what was done, and truth.ts what is true of it.
+ * How often a node names the true cause. Simulated fabrics under load meet faults of life, and a
+ * node that is well itself is read every second, as an operator would. The script knows what was
+ * done, and truth.ts what is true of it.
  *
  *     node test/diagnosis/measure.ts --seeds 1-40                      # a table by kind of fault
  *     node test/diagnosis/measure.ts --seeds 1-10 --kind node_killed   # only this kind, alone
  *     node test/diagnosis/measure.ts --seeds 7 --nodes 100
- *     node test/diagnosis/measure.ts --explain 7 --kind node_killed    # all that one run showed, and what was wrong with it
- *     node test/diagnosis/measure.ts --seeds 1-440 --json FILE         # all: 1-400 have 5 to 20 nodes, 401-440 have 21 to 100
+ *     # all that one run showed, and what was wrong with it
+ *     node test/diagnosis/measure.ts --explain 7 --kind node_killed
+ *     # all: 1-400 have 5 to 20 nodes, 401-440 have 21 to 100
+ *     node test/diagnosis/measure.ts --seeds 1-440 --json FILE
  *
- * Each 24 seeds have every kind once: first alone, then with a second fault, then with a third. They run side by side in as many processes as there are
- * processors, and do the same on each machine. What is wrong with a seed is printed when it has run; Ctrl-C ends the measure with the table so far.
- * The columns:
+ * Each 24 seeds have every kind once: first alone, then with a second fault, then with a third.
+ * They run side by side in as many processes as there are processors, and do the same on each
+ * machine. What is wrong with a seed is printed when it has run; Ctrl-C ends the measure with the
+ * table so far. The columns:
  *
- * - first: the cause stood first from 15 s after the fault (queues 75 s) until its repair, and no untrue one before
+ * - first: the cause stood first from 15 s after the fault (queues 75 s) until its repair, and no
+ *   untrue one before
  * - named after, over after: virtual seconds from the fault, and from its repair; the median
  * - hence false: what is listed below a problem, and was not brought about by it
  * - under cause: true consequences that stand below their cause, not beside it

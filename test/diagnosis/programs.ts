@@ -1,4 +1,7 @@
-/** A fabric at work: functions, queues with their consumers, topics, and programs that use them all the time. */
+/**
+ * A fabric at work: functions, queues with their consumers, topics, and programs that use them all
+ * the time.
+ */
 import { type Client, connectWith } from '../../src/client/index.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { createFabric, simUrl } from '../../src/sim/index.ts'

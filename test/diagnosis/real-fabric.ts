@@ -1,4 +1,7 @@
-/** A small fabric of processes for one fault: its nodes are named, and find each other through the first. */
+/**
+ * A small fabric of processes for one fault: its nodes are named, and find each other through the
+ * first.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,7 +23,10 @@ export interface NodePlan {
   readonly functions?: readonly string[]
   /** It runs this published release. */
   readonly release?: string
-  /** Its cluster, if it is not the usual one. Nodes then reach each other through a network that can be cut between clusters. */
+  /**
+   * Its cluster, if it is not the usual one. Nodes then reach each other through a network that can
+   * be cut between clusters.
+   */
   readonly cluster?: string
   /** Its storage lies on a disk of its own with this many megabytes. */
   readonly diskMegabytes?: number
@@ -41,7 +47,10 @@ export interface RealFabric {
   end(name: string, signal?: 'SIGKILL' | 'SIGTERM'): Promise<void>
   /** A client of a node, which ends with the fabric. */
   client(name: string): Promise<Client>
-  /** Does something again and again until the returned function is called, or the fabric ends. Failures are part of the fault. */
+  /**
+   * Does something again and again until the returned function is called, or the fabric ends.
+   * Failures are part of the fault.
+   */
   repeat(everyMs: number, work: () => Promise<unknown>): () => void
   /** Between clusters. */
   cut(): void
@@ -50,7 +59,10 @@ export interface RealFabric {
 }
 
 const CLUSTER = 'emea'
-/** Without it, and without a cache of what is compiled, a node takes three times the processor time to start. */
+/**
+ * Without it, and without a cache of what is compiled, a node takes three times the processor time
+ * to start.
+ */
 const SOURCES = new URL('../../scripts/load-sources.mjs', import.meta.url).href
 const REAL_NODE = fileURLToPath(new URL('./real-node.ts', import.meta.url))
 const START_MS = 300_000
@@ -108,7 +120,10 @@ export async function createRealFabric(
     return file
   }
 
-  /** A node that listens everywhere goes by what it advertises, so that others know no way past the network. */
+  /**
+   * A node that listens everywhere goes by what it advertises, so that others know no way past the
+   * network.
+   */
   function betweenClusters(name: string): object {
     const way = ways.get(name)
     if (way === undefined) return {}

@@ -1,4 +1,7 @@
-/** Faults of life on real processes: doctor and page name each, first of all and in the same words. How long they take is for people to look at. */
+/**
+ * Faults of life on real processes: doctor and page name each, first of all and in the same words.
+ * How long they take is for people to look at.
+ */
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { skipBrowser, startChromium } from '../support/chromium.ts'

@@ -1,13 +1,16 @@
 /**
- * Faults of life on real processes: how long `mpreg doctor` and the dashboard take to name each, in which words, and how long until it is over after its
- * repair. Prints a table in Markdown.
+ * Faults of life on real processes: how long `mpreg doctor` and the dashboard take to name each, in
+ * which words, and how long until it is over after its repair. Prints a table in Markdown.
  *
  *     node test/diagnosis/real-faults.ts                        # all, three at a time
- *     node test/diagnosis/real-faults.ts 'node killed' disk     # those with these words in their names
+ *     # those with these words in their names
+ *     node test/diagnosis/real-faults.ts 'node killed' disk
  *     JOBS=1 node test/diagnosis/real-faults.ts                 # one after the other
- *     BUSY=2 node test/diagnosis/real-faults.ts                 # beside two programs that never rest
+ *     # beside two programs that never rest
+ *     BUSY=2 node test/diagnosis/real-faults.ts
  *
- * A time is from the moment in which the fault is there to the end of the question that found it. Each question is asked again a second after the last answer.
+ * A time is from the moment in which the fault is there to the end of the question that found it.
+ * Each question is asked again a second after the last answer.
  */
 import { execFile, spawn } from 'node:child_process'
 import { dirname, join } from 'node:path'

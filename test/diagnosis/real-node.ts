@@ -1,5 +1,6 @@
 /**
- * A node in a process of its own that can be brought into trouble. Configured by a file, like `mpreg server start-config`; what harms it are functions.
+ * A node in a process of its own that can be brought into trouble. Configured by a file, like
+ * `mpreg server start-config`; what harms it are functions.
  *
  *     real-node.ts SETTINGS_FILE [FUNCTION …]
  */

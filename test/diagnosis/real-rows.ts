@@ -1,4 +1,7 @@
-/** Faults of life on real processes: how each comes about, how it is mended, and what the first sentence has to say. */
+/**
+ * Faults of life on real processes: how each comes about, how it is mended, and what the first
+ * sentence has to say.
+ */
 import type { Client } from '../../src/client-node.ts'
 import { LAST_RELEASE } from '../releases/releases.ts'
 import { CertificateDirectory, mintCertificate } from '../transport/mint-certificate.ts'
@@ -251,7 +254,10 @@ async function restart(
   await fabric.start(name, plan)
 }
 
-/** On the disk of eu-pay-1. @param megabytes 0: all that was taken is given back */
+/**
+ * On the disk of eu-pay-1.
+ * @param megabytes 0: all that was taken is given back
+ */
 async function takeDisk(fabric: RealFabric, megabytes: number): Promise<void> {
   const client = await fabric.client('eu-pay-1')
   await client.call('disk.take', `${fabric.folder('eu-pay-1')}/others`, megabytes)

@@ -1,4 +1,7 @@
-/** One run: a fabric at work, one to three faults, and what a node that is well itself says is wrong, second by second. */
+/**
+ * One run: a fabric at work, one to three faults, and what a node that is well itself says is
+ * wrong, second by second.
+ */
 import { createSeededRandom } from '../../src/base/index.ts'
 import type { Problem } from '../../src/wire/index.ts'
 import { FAULT_KINDS, type Running, UPGRADE_EVERY_SECONDS } from './fault-kinds.ts'

@@ -5,13 +5,16 @@ import { isAmong, type Kind, type Said, TRUTH } from './truth.ts'
 export interface FaultScore {
   readonly kind: Kind
   /**
-   * The cause stands first from the moment when it should be known until the repair. Before, a consequence may, but nothing untrue. Null: there was
-   * nothing to find.
+   * The cause stands first from the moment when it should be known until the repair. Before, a
+   * consequence may, but nothing untrue. Null: there was nothing to find.
    */
   readonly isFirst: boolean | null
   /** Until the cause stands first, s; null: it never did. */
   readonly namedAfter: number | null
-  /** From the repair until the cause is no longer listed, s; null: it still was at the end of the run. */
+  /**
+   * From the repair until the cause is no longer listed, s; null: it still was at the end of the
+   * run.
+   */
   readonly overAfter: number | null
   /** What stood first instead. */
   readonly instead: readonly string[]

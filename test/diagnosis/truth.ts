@@ -1,8 +1,9 @@
 /**
  * What is true of each kind of fault: one row a kind.
  *
- * `causes` are the codes that name the fault itself, `consequences` those of what it brings about. Each says what the problem must be about: the nodes,
- * clusters, functions or queues that the fault hits, as fault-kinds.ts names them, or anything. A problem in neither column is false.
+ * `causes` are the codes that name the fault itself, `consequences` those of what it brings about.
+ * Each says what the problem must be about: the nodes, clusters, functions or queues that the fault
+ * hits, as fault-kinds.ts names them, or anything. A problem in neither column is false.
  */
 import type { Problem } from '../../src/wire/index.ts'
 

@@ -29,7 +29,10 @@ const QUESTION = Buffer.from(
 const MESSAGE_BYTES = 65_535
 const BATCH = 100
 
-/** @param packets unreadable datagrams. @param messages of 64 KB, each over a connection of its own */
+/**
+ * @param packets unreadable datagrams.
+ * @param messages of 64 KB, each over a connection of its own
+ */
 export async function flooded(packets: number, messages: number): Promise<Flooded> {
   const gateway = fork(fileURLToPath(new URL('./flooded-gateway.ts', import.meta.url)), {
     execArgv: [],
@@ -91,7 +94,10 @@ interface Status {
 
 type Random = ReturnType<typeof createSeededRandom>
 
-/** A part of a question, a name that points to itself, or chance, with an impossible number of questions. */
+/**
+ * A part of a question, a name that points to itself, or chance, with an impossible number of
+ * questions.
+ */
 function malformed(random: Random): Buffer {
   const kind = random.int(3)
   if (kind === 0) return QUESTION.subarray(0, 13 + random.int(QUESTION.length - 14))
@@ -101,7 +107,10 @@ function malformed(random: Random): Buffer {
   return Buffer.concat([head, random.bytes(random.int(400))])
 }
 
-/** @param sync resolves when the gateway has read what was sent: what it has no room for is lost, and would test nothing */
+/**
+ * @param sync resolves when the gateway has read what was sent: what it has no room for is lost,
+ *   and would test nothing
+ */
 async function sendDatagrams(
   port: number,
   count: number,

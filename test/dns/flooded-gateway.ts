@@ -1,4 +1,6 @@
-/** A gateway in a process of its own, which reports what it keeps in memory. Started by flood.ts. */
+/**
+ * A gateway in a process of its own, which reports what it keeps in memory. Started by flood.ts.
+ */
 
 import { createNode } from '../../src/index.ts'
 import { reachableBytes } from '../support/reachable-bytes.ts'

@@ -1,4 +1,7 @@
-/** A node that has the service `web` when it is told to, and leaves it to others by a drain. Started by moving-service.long.test.ts. */
+/**
+ * A node that has the service `web` when it is told to, and leaves it to others by a drain. Started
+ * by moving-service.long.test.ts.
+ */
 import { createNode } from '../../src/index.ts'
 
 const [host = '', peer] = process.argv.slice(2)

@@ -1,4 +1,7 @@
-/** What a program sees that knows nothing of MPREG: it asks the resolver of its machine, which is `unbound`, and that asks a gateway. */
+/**
+ * What a program sees that knows nothing of MPREG: it asks the resolver of its machine, which is
+ * `unbound`, and that asks a gateway.
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'

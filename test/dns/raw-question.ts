@@ -41,7 +41,8 @@ export async function sentRaw(question: RawQuestion): Promise<Buffer> {
   }
   const socket = createSocket('udp4')
   try {
-    // Connected: an answer from another address than the one that was asked does not arrive, as with most clients.
+    // Connected: an answer from another address than the one that was asked does not arrive, as
+    // with most clients.
     await new Promise<void>((resolve) => socket.connect(port, address, resolve))
     socket.send(encode(packet))
     const [message] = (await once(socket, 'message')) as [Buffer]

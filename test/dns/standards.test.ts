@@ -1,4 +1,7 @@
-/** The gateway and the client as the documents of the DNS want them, where Python nodes give no other answer. */
+/**
+ * The gateway and the client as the documents of the DNS want them, where Python nodes give no
+ * other answer.
+ */
 import { decode, encode } from 'dns-packet'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { resolveDns } from '../../src/index.ts'

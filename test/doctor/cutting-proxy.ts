@@ -1,10 +1,15 @@
-/** Ways between nodes that can be cut: passes TCP on, and ends all that is open when told to. New connections come through. */
+/**
+ * Ways between nodes that can be cut: passes TCP on, and ends all that is open when told to. New
+ * connections come through.
+ */
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
 export interface CuttingProxy {
   /** A port that leads to another one of this machine. */
   wayTo(port: number): Promise<number>
-  /** Ends all connections without a word, as a machine between the two does that loses its memory. */
+  /**
+   * Ends all connections without a word, as a machine between the two does that loses its memory.
+   */
   cut(): void
   close(): Promise<void>
 }

@@ -1,4 +1,7 @@
-/** The doctor as an operator consults it: `mpreg doctor` in a process of its own, judged by what it prints. */
+/**
+ * The doctor as an operator consults it: `mpreg doctor` in a process of its own, judged by what it
+ * prints.
+ */
 import { mpreg } from '../support/run-mpreg.ts'
 import type { OperatorFabric } from './operator-fabric.ts'
 
@@ -68,7 +71,10 @@ async function consult(
   return { code, stdout, stderr, findings: findings.filter((finding) => !isOfBusyMachine(finding)) }
 }
 
-/** It gave a node no processor, and nothing but slow answers followed from that. No test here slows a cluster down. */
+/**
+ * It gave a node no processor, and nothing but slow answers followed from that. No test here slows
+ * a cluster down.
+ */
 function isOfBusyMachine({ code, evidence }: PrintedFinding): boolean {
   if (code === 'cluster_slow') return true
   return code === 'cpu_starved' && !evidence.some((line) => line.startsWith('hence'))

@@ -1,4 +1,7 @@
-/** One fault, from a healthy fabric to a healthy fabric: the doctor names it in time and nothing else, and what it advises to run runs. */
+/**
+ * One fault, from a healthy fabric to a healthy fabric: the doctor names it in time and nothing
+ * else, and what it advises to run runs.
+ */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
@@ -22,8 +25,9 @@ export interface Fault {
 }
 
 /**
- * From the fault to the doctor's last word about it. Most are found within seconds, and test/fabric/doctor.test.ts holds the doctor to that in
- * virtual time. A machine that has other things to do takes many times as long for its processes.
+ * From the fault to the doctor's last word about it. Most are found within seconds, and
+ * test/fabric/doctor.test.ts holds the doctor to that in virtual time. A machine that has other
+ * things to do takes many times as long for its processes.
  */
 const FOUND_WITHIN_MS = 60_000
 /** For processes to start, links to be made, and routes to come back, on such a machine. */

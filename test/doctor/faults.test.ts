@@ -1,6 +1,7 @@
 /**
- * One fault from its first sign to its end, with each node and program as an operator has them. The simulator shows all kinds of faults to the
- * same rules (test/fabric/doctor.test.ts), and the long tests beside this one show them on real processes.
+ * One fault from its first sign to its end, with each node and program as an operator has them. The
+ * simulator shows all kinds of faults to the same rules (test/fabric/doctor.test.ts), and the long
+ * tests beside this one show them on real processes.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connect } from '../../src/client-node.ts'

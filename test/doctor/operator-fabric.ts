@@ -1,6 +1,7 @@
 /**
- * The fabric an operator looks after: five processes in three clusters, alpha (front, shop), beta (till, depot) and gamma (lab). Alpha and
- * gamma are linked through beta only. Routes are signed, and every node serves its monitoring.
+ * The fabric an operator looks after: five processes in three clusters, alpha (front, shop), beta
+ * (till, depot) and gamma (lab). Alpha and gamma are linked through beta only. Routes are signed,
+ * and every node serves its monitoring.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -218,7 +219,10 @@ export function federationOf(
   }
 }
 
-/** The public keys of all clusters. @param ends Unix seconds at which the key of a cluster ends; none: never */
+/**
+ * The public keys of all clusters.
+ * @param ends Unix seconds at which the key of a cluster ends; none: never
+ */
 export function routeKeys(
   ends: Partial<Record<Cluster, number>> = {},
 ): Readonly<Record<string, unknown>> {

@@ -1,6 +1,7 @@
 /**
- * One node in a process of its own, as an operator runs one: configured by a file, taking up its routing settings anew on SIGHUP, saying
- * goodbye on SIGTERM. Its functions are those that the faults need; who calls them is the command line.
+ * One node in a process of its own, as an operator runs one: configured by a file, taking up its
+ * routing settings anew on SIGHUP, saying goodbye on SIGTERM. Its functions are those that the
+ * faults need; who calls them is the command line.
  *
  *     operator-node.ts SETTINGS_FILE OFFER_JSON
  */
@@ -32,8 +33,9 @@ node.register(`block.${name}`, (ms: number) => {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
   return ms
 })
-// Each message costs 10 to 20 ms, half for its JSON text and half for the socket. All at once would hold up the event loop, on a busy machine for
-// seconds, and a call that waited for them would raise the latency of its cluster: both are faults of their own.
+// Each message costs 10 to 20 ms, half for its JSON text and half for the socket. All at once would
+// hold up the event loop, on a busy machine for seconds, and a call that waited for them would
+// raise the latency of its cluster: both are faults of their own.
 async function flood(topic: string, megabytes: number): Promise<void> {
   for (let sent = 0; sent < megabytes; sent++) {
     node.publish(topic, MESSAGE)
@@ -44,7 +46,8 @@ node.register(`flood.${name}`, (topic: string, megabytes: number) => {
   void flood(topic, megabytes)
 })
 await node.start()
-// A process that is killed leaves nothing in the compile cache otherwise, and the next one starts as slowly.
+// A process that is killed leaves nothing in the compile cache otherwise, and the next one starts
+// as slowly.
 flushCompileCache()
 const stop = () =>
   void node.stop().then(() => {

@@ -1,4 +1,7 @@
-/** The pages for operators: their commands exist, with the options they show, and nodes accept their settings. */
+/**
+ * The pages for operators: their commands exist, with the options they show, and nodes accept their
+ * settings.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -26,7 +29,10 @@ const commands = [
 
 afterAll(() => endLeftovers())
 
-/** The words that can name a command: those before the first that is no plain word, as deep as commands are nested. */
+/**
+ * The words that can name a command: those before the first that is no plain word, as deep as
+ * commands are nested.
+ */
 function plainWords(line: string): string[] {
   const words = line.split(' ').slice(1)
   const plain = words.findIndex((word) => !/^[a-z][a-z-]*$/.test(word))

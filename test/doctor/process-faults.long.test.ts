@@ -1,4 +1,7 @@
-/** Faults of processes, links and machines: killed, frozen, cut off, too slow, out of time. One at a time, in one fabric. */
+/**
+ * Faults of processes, links and machines: killed, frozen, cut off, too slow, out of time. One at a
+ * time, in one fabric.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FLAPS } from '../../src/telemetry/doctor/thresholds.ts'
 import type { NodeFacts, PeerFacts } from '../../src/telemetry/index.ts'
@@ -20,7 +23,8 @@ beforeAll(async () => {
   proxy = createCuttingProxy()
   fabric = await createOperatorFabric(async (portOf) => {
     const way = async (to: OperatorNode) => `ws://127.0.0.1:${await proxy.wayTo(portOf(to))}`
-    // A node that listens everywhere goes by what it advertises, so that the others know no way past the proxy.
+    // A node that listens everywhere goes by what it advertises, so that the others know no way
+    // past the proxy.
     const everywhere = { host: '0.0.0.0', monitoring_host: '127.0.0.1' }
     return {
       lab: {
@@ -202,7 +206,8 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  // The last one: its neighbours remember the restarts, and would name them beside the next fault of the same node.
+  // The last one: its neighbours remember the restarts, and would name them beside the next fault
+  // of the same node.
   it('names a process that is killed and started again and again', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {

@@ -1,6 +1,6 @@
 /**
- * What operators ask of a fabric, and the command or path that answers. Every answer is compared with what is known of this fabric, which has
- * five nodes in three clusters, by whoever started it.
+ * What operators ask of a fabric, and the command or path that answers. Every answer is compared
+ * with what is known of this fabric, which has five nodes in three clusters, by whoever started it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client-node.ts'

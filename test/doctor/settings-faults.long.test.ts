@@ -1,4 +1,7 @@
-/** Faults that operators and callers make: what is asked for, allowed and configured does not fit together. One at a time, in one fabric. */
+/**
+ * Faults that operators and callers make: what is asked for, allowed and configured does not fit
+ * together. One at a time, in one fabric.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type CallOptions, connect } from '../../src/client-node.ts'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
@@ -25,7 +28,10 @@ afterAll(async () => {
 
 const call = (at: OperatorNode, ...words: string[]) =>
   mpreg(['client', 'call', '--url', fabric.node(at).url, ...words])
-/** A program that is wrong: one call would be taken for a slip, and what nobody asks for any more is over. */
+/**
+ * A program that is wrong: one call would be taken for a slip, and what nobody asks for any more is
+ * over.
+ */
 async function keepAsking(at: OperatorNode, fun: string, options: CallOptions): Promise<void> {
   const client = await connect(fabric.node(at).url)
   const ask = () =>

@@ -57,7 +57,10 @@ function query(sql: string) {
   }
 }
 
-/** What an operator waits for before the next restart: each process knows both nodes of each function. */
+/**
+ * What an operator waits for before the next restart: each process knows both nodes of each
+ * function.
+ */
 async function allJoined(): Promise<void> {
   for (const name of NAMES) {
     const holders = async () => {

@@ -6,7 +6,10 @@ import { createTestFabric, type TestFabric } from '../../src/testing.ts'
 export interface ClusterPlan {
   /** Number of nodes by cluster. */
   readonly nodes: Readonly<Record<string, number>>
-  /** Pairs of clusters with a bridge between them: the last node of the one dials the first of the other. */
+  /**
+   * Pairs of clusters with a bridge between them: the last node of the one dials the first of the
+   * other.
+   */
   readonly bridges: readonly (readonly [string, string])[]
   /** Clusters whose nodes and traffic a cluster lets in; default: all. */
   readonly admitted?: Readonly<Record<string, readonly string[]>>
@@ -23,7 +26,10 @@ export interface Federation {
   members(cluster: string): readonly number[]
   /** Whether every node has a route to every other cluster. */
   routed(): boolean
-  /** Calls the function of a cluster from a node; the name of the cluster if all is well, else the details of the error. */
+  /**
+   * Calls the function of a cluster from a node; the name of the cluster if all is well, else the
+   * details of the error.
+   */
   callFrom(index: number, cluster: string): Promise<unknown>
   /** Ends the links between two clusters, and keeps them from coming back. */
   sever(a: string, b: string): void
@@ -33,7 +39,10 @@ export interface Federation {
   ): number
 }
 
-/** Every cluster bridges to its neighbours only, whomever it admits; each node offers `at.<cluster>`, which answers with the cluster's name. */
+/**
+ * Every cluster bridges to its neighbours only, whomever it admits; each node offers
+ * `at.<cluster>`, which answers with the cluster's name.
+ */
 export async function createFederation({
   admitted = {},
   bridges,

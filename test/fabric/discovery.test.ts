@@ -1,4 +1,7 @@
-/** Discovery between nodes, in virtual time: what they tell each other in summary, what a resolver follows, what subscribers are shown. */
+/**
+ * Discovery between nodes, in virtual time: what they tell each other in summary, what a resolver
+ * follows, what subscribers are shown.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
@@ -245,7 +248,8 @@ describe('a resolver', () => {
       stats: { last_seed_at: expect.any(Number) },
     })
     expect(await services(fabric, 0, {})).toEqual(['svc.one', 'svc.two'])
-    // No entry is renewed, its node is: after many lifetimes it is still there, and gone with the node.
+    // No entry is renewed, its node is: after many lifetimes it is still there, and gone with the
+    // node.
     await fabric.advance(400_000)
     expect(await services(fabric, 0, {})).toEqual(['svc.one', 'svc.two'])
     await fabric.stop(2)

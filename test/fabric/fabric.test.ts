@@ -1,4 +1,7 @@
-/** Whole fabrics of real nodes in virtual time: joining, leaving, dying, healing, and calls and messages through it all. */
+/**
+ * Whole fabrics of real nodes in virtual time: joining, leaving, dying, healing, and calls and
+ * messages through it all.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { FabricOptions } from '../../src/sim/index.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'

@@ -1,4 +1,7 @@
-/** What becomes of a function that fails, as the nodes of a fabric in virtual time see it: the one that runs it, and the one that is asked. */
+/**
+ * What becomes of a function that fails, as the nodes of a fabric in virtual time see it: the one
+ * that runs it, and the one that is asked.
+ */
 import { expect, it, onTestFinished } from 'vitest'
 import { connectWith } from '../../src/client/index.ts'
 import { createFabric } from '../../src/sim/index.ts'

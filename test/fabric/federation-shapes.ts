@@ -1,4 +1,7 @@
-/** Federations of many shapes: every cluster reaches every other, nothing goes in circles, and a broken link is got around. */
+/**
+ * Federations of many shapes: every cluster reaches every other, nothing goes in circles, and a
+ * broken link is got around.
+ */
 import { afterAll, describe, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'
 import { createFederation, type Federation } from './clusters.ts'

@@ -1,4 +1,7 @@
-/** Traffic between clusters: which way it goes, what happens when a way is gone, and what is refused. */
+/**
+ * Traffic between clusters: which way it goes, what happens when a way is gone, and what is
+ * refused.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEd25519 } from '../../src/wire/index.ts'
 import { type ClusterPlan, createFederation, type Federation } from './clusters.ts'

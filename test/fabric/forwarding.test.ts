@@ -1,4 +1,7 @@
-/** Calls between nodes under odd circumstances, in virtual time: detours, loops, answers too large, callers that leave, nodes that stop. */
+/**
+ * Calls between nodes under odd circumstances, in virtual time: detours, loops, answers too large,
+ * callers that leave, nodes that stop.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { FabricOptions } from '../../src/sim/index.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
@@ -35,7 +38,8 @@ describe('calls between nodes', () => {
       18446744073709551615n,
     )
     expect(reach(fabric, 1)?.relayed).toBe(2)
-    // The first one waited for a link that did not come; the next ones do not, though it is tried again.
+    // The first one waited for a link that did not come; the next ones do not, though it is tried
+    // again.
     for (let second = 0; second < 10; second++) {
       await fabric.advance(1_000)
       const startedMs = fabric.nowMs

@@ -1,4 +1,7 @@
-/** Hubs and the clusters that use them, in processes of their own: what becomes of calls when a hub is killed, and when it stands still. */
+/**
+ * Hubs and the clusters that use them, in processes of their own: what becomes of calls when a hub
+ * is killed, and when it stands still.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hubsInOrder } from '../../src/fabric/hubs/hub-role.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -52,7 +55,10 @@ describe('three hubs and four clusters that use them', () => {
   })
   afterAll(() => fabric.stop())
 
-  /** Calls from one cluster to the others, one after another whatever becomes of them, while something happens to a hub. */
+  /**
+   * Calls from one cluster to the others, one after another whatever becomes of them, while
+   * something happens to a hub.
+   */
   async function callsDuring(fault: () => unknown, lastMs: number): Promise<readonly Call[]> {
     const calls: Call[] = []
     const running: Promise<unknown>[] = []

@@ -1,4 +1,7 @@
-/** Clusters that reach one another by way of hubs, in virtual time: calls, messages, queues, questions, and hubs that fail. */
+/**
+ * Clusters that reach one another by way of hubs, in virtual time: calls, messages, queues,
+ * questions, and hubs that fail.
+ */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { hubsInOrder } from '../../src/fabric/hubs/hub-role.ts'
 import { systemDoctors } from '../../src/node/definitions.ts'

@@ -1,8 +1,10 @@
 /**
- * A modelled network for the experiments of the Lifeguard paper (arXiv:1707.00788 §V): a full mesh of members on one time line, some of
- * which stand still again and again. While a member stands still nothing of it runs: due timers and arriving messages wait, and when it goes
- * on, timers run first, then messages, as in an event loop. A member that stands still is one that is short of CPU: handling a message takes
- * it a while, so that it may have to stand still again before it has caught up.
+ * A modelled network for the experiments of the Lifeguard paper (arXiv:1707.00788 §V): a full mesh
+ * of members on one time line, some of which stand still again and again. While a member stands
+ * still nothing of it runs: due timers and arriving messages wait, and when it goes on, timers run
+ * first, then messages, as in an event loop. A member that stands still is one that is short of
+ * CPU: handling a message takes it a while, so that it may have to stand still again before it has
+ * caught up.
  *
  * Synchronous, because the experiment takes tens of millions of steps.
  */
@@ -27,7 +29,9 @@ export interface ModelOptions {
   readonly membership: MembershipOptions
 }
 
-/** The first `count` members stand still for `stallMs`, run for `runMs`, and so on, all together. */
+/**
+ * The first `count` members stand still for `stallMs`, run for `runMs`, and so on, all together.
+ */
 export interface Stalls {
   readonly count: number
   readonly stallMs: number
@@ -102,8 +106,8 @@ export function runCrashes(options: ModelOptions, count: number, limitMs = 180_0
 }
 
 /**
- * One member of a partial mesh crashes: which part of all pairs know each other before, and when the last member that knew it has it as
- * failed. NaN: never.
+ * One member of a partial mesh crashes: which part of all pairs know each other before, and when
+ * the last member that knew it has it as failed. NaN: never.
  */
 export function runPartial(options: ModelOptions): {
   readonly known: number

@@ -1,7 +1,8 @@
 /**
- * The experiments of the Lifeguard paper (arXiv:1707.00788 §V) with 128 members: C of them stand still for D at a time, all together, again
- * and again for two minutes, with so short a run between that they hardly catch up. Compared are SWIM, SWIM with the rule of the Python
- * implementation that two suspecters make a verdict, and Lifeguard.
+ * The experiments of the Lifeguard paper (arXiv:1707.00788 §V) with 128 members: C of them stand
+ * still for D at a time, all together, again and again for two minutes, with so short a run between
+ * that they hardly catch up. Compared are SWIM, SWIM with the rule of the Python implementation
+ * that two suspecters make a verdict, and Lifeguard.
  */
 import { describe, expect, it } from 'vitest'
 import type { MembershipOptions } from '../../src/fabric/index.ts'
@@ -64,7 +65,8 @@ describe('Lifeguard among 128 members', () => {
       `\nVerdicts on healthy members, at all members (at healthy ones)\n${[title, ...rows, ...foot].join('\n')}\n`,
     )
     expect(total.lifeguard.all * 20).toBeLessThanOrEqual(total.swim.all)
-    // News leaves so soon here that SWIM's wrong verdicts hardly convince anybody else; those of two suspecters do.
+    // News leaves so soon here that SWIM's wrong verdicts hardly convince anybody else; those of
+    // two suspecters do.
     expect(total.lifeguard.atHealthy).toBeLessThanOrEqual(total.swim.atHealthy)
     expect(total.lifeguard.atHealthy * 20).toBeLessThanOrEqual(total.consensus.atHealthy)
     expect(total.swim.all).toBeGreaterThan(1_000)

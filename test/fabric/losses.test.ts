@@ -1,4 +1,7 @@
-/** Nodes that are lost in virtual time: what each side of the fabric says of it by itself, as its page does. */
+/**
+ * Nodes that are lost in virtual time: what each side of the fabric says of it by itself, as its
+ * page does.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { diagnose } from '../../src/telemetry/doctor/diagnose.ts'

@@ -1,4 +1,7 @@
-/** What a namespace policy lets into a node's catalog, and whom it shows what, over clusters in virtual time. */
+/**
+ * What a namespace policy lets into a node's catalog, and whom it shows what, over clusters in
+ * virtual time.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { diagnose } from '../../src/telemetry/doctor/diagnose.ts'

@@ -1,6 +1,6 @@
 /**
- * Hosts of their own on one machine: network namespaces, joined by a switch that can be pulled out. Needs root and the `ip` command, as
- * continuous integration has them.
+ * Hosts of their own on one machine: network namespaces, joined by a switch that can be pulled out.
+ * Needs root and the `ip` command, as continuous integration has them.
  */
 import { spawnSync } from 'node:child_process'
 
@@ -74,7 +74,8 @@ export function createIslands(count: number): Islands {
   return {
     names,
     address,
-    // The cables stay in: as when a switch between two others fails, nobody sees his own line go down.
+    // The cables stay in: as when a switch between two others fails, nobody sees his own line go
+    // down.
     cut: () => ip('-n', hub, 'link', 'set', 'switch', 'down'),
     heal: () => ip('-n', hub, 'link', 'set', 'switch', 'up'),
     remove,

@@ -1,4 +1,7 @@
-/** What a client has changed through one node is there for its next request, whichever linked node that goes to. */
+/**
+ * What a client has changed through one node is there for its next request, whichever linked node
+ * that goes to.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
 

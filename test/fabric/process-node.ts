@@ -1,6 +1,7 @@
 /**
- * One node in a process of its own, for tests that kill, stop and cut off processes: settings as JSON in the first argument, told
- * `{ url, monitoringUrl }` when it is up. What its node knows it answers to the parent, who need not be able to reach it over the network.
+ * One node in a process of its own, for tests that kill, stop and cut off processes: settings as
+ * JSON in the first argument, told `{ url, monitoringUrl }` when it is up. What its node knows it
+ * answers to the parent, who need not be able to reach it over the network.
  */
 import { flushCompileCache } from 'node:module'
 import { createNode, type SettingsInput } from '../../src/node/index.ts'
@@ -24,7 +25,8 @@ node.register('compute', (ms: number) => {
   for (const endMs = performance.now() + ms; performance.now() < endMs; );
 })
 await node.start()
-// A process that is killed leaves nothing in the compile cache otherwise, and the next one starts as slowly.
+// A process that is killed leaves nothing in the compile cache otherwise, and the next one starts
+// as slowly.
 flushCompileCache()
 process.once(
   'SIGTERM',

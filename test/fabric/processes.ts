@@ -1,6 +1,7 @@
 /**
- * Nodes in processes of their own: cut off from one another, frozen and thawed, killed, sent away. How soon the others know is held in virtual time
- * (fabric.test.ts): here it depends on the machine.
+ * Nodes in processes of their own: cut off from one another, frozen and thawed, killed, sent away.
+ * How soon the others know is held in virtual time (fabric.test.ts): here it depends on the
+ * machine.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createIslands, type Islands, namespacesMissing } from './namespaces.ts'

@@ -1,4 +1,6 @@
-/** Proposals and votes between nodes on sockets, and with a peer that speaks as a Python node does. */
+/**
+ * Proposals and votes between nodes on sockets, and with a peer that speaks as a Python node does.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { NodeProposals, ProposalView } from '../../src/index.ts'
 import { createTestFabric, waitUntil } from '../../src/testing.ts'

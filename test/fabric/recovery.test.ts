@@ -1,4 +1,7 @@
-/** A node of cluster alpha beside three others: beta is slow, gamma refuses, delta dies. All are nodes on sockets. */
+/**
+ * A node of cluster alpha beside three others: beta is slow, gamma refuses, delta dies. All are
+ * nodes on sockets.
+ */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createSocketFabric, type SocketFabric, waitUntil } from '../../src/testing.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
@@ -8,7 +11,10 @@ import { createFederation, type Federation } from './clusters.ts'
 
 const CLUSTERS = ['beta', 'gamma', 'delta'] as const
 const [BETA, GAMMA, DELTA] = [0, 1, 2]
-/** A round trip then takes 400 ms: too long for a call that can go elsewhere, and short enough for failure detection. */
+/**
+ * A round trip then takes 400 ms: too long for a call that can go elsewhere, and short enough for
+ * failure detection.
+ */
 const DELAY_MS = 200
 /** For a busy machine. */
 const PATIENCE_MS = 60_000

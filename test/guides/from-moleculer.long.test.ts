@@ -18,7 +18,8 @@ const broker = new ServiceBroker({ transporter: { type: 'Redis', options }, logg
 const node = await startNode(project)
 
 afterAll(async () => {
-  // Moleculer closes this connection without waiting for the answers to its last packets, and ioredis rejects those unhandled.
+  // Moleculer closes this connection without waiting for the answers to its last packets, and
+  // ioredis rejects those unhandled.
   const { clientPub } = (broker.transit as unknown as { tx: { clientPub: Redis } }).tx
   vi.spyOn(clientPub, 'disconnect').mockReturnValueOnce()
   await broker.stop()

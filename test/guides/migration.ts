@@ -1,4 +1,7 @@
-/** What the tests of the migration guides share: the servers that a page has running, and the check of its two programs. */
+/**
+ * What the tests of the migration guides share: the servers that a page has running, and the check
+ * of its two programs.
+ */
 import { expect } from 'vitest'
 import { createNode } from '../../src/index.ts'
 import type { PageProject } from './page-project.ts'

@@ -1,4 +1,7 @@
-/** The folder of a reader who follows a page: the package is installed, and each file that the page has saved is there. */
+/**
+ * The folder of a reader who follows a page: the package is installed, and each file that the page
+ * has saved is there.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -60,7 +63,10 @@ export class PageProject {
     return running
   }
 
-  /** Runs a command to its end, and returns what it printed. @throws Error if it fails */
+  /**
+   * Runs a command to its end, and returns what it printed.
+   * @throws Error if it fails
+   */
   async run(command: string, ...args: readonly string[]): Promise<string> {
     const { code, stderr, stdout } = await this.start(command, ...args).finished
     if (code !== 0) throw new Error(`${command} ${args.join(' ')}: ${code}\n${stdout}${stderr}`)
@@ -79,7 +85,10 @@ export class PageProject {
     rmSync(this.#base, { recursive: true, force: true })
   }
 
-  /** Node.js finds the sources as `mpreg` in the project, and all other packages one folder further up. */
+  /**
+   * Node.js finds the sources as `mpreg` in the project, and all other packages one folder further
+   * up.
+   */
   #install(): void {
     const installed = path.join(this.folder, 'node_modules', 'mpreg')
     mkdirSync(installed, { recursive: true })

@@ -1,4 +1,6 @@
-/** Follows the README to the first job, the first typed call and the first live update in a browser. */
+/**
+ * Follows the README to the first job, the first typed call and the first live update in a browser.
+ */
 import { afterAll, describe, expect, it } from 'vitest'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { PageProject } from './page-project.ts'

@@ -6,8 +6,9 @@ import type { WayIn } from './ways-in.ts'
 export const REQUEST_CHARACTERS = 500_000
 
 /**
- * Bytes the node holds more after so many long requests by each of these ways. No two texts are equal. What a node makes once, such as a part that it
- * loads after a while, is no growth: it is there the next time. A request that is kept is one more each time.
+ * Bytes the node holds more after so many long requests by each of these ways. No two texts are
+ * equal. What a node makes once, such as a part that it loads after a while, is no growth: it is
+ * there the next time. A request that is kept is one more each time.
  */
 export async function heldAfter(
   border: Border,

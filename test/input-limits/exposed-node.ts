@@ -14,7 +14,10 @@ import type { Question } from './guarded-node.ts'
 export type Door = 'WebSocket' | 'TCP' | 'peer'
 
 export interface Border {
-  /** Sends a frame; resolves when the node has answered it, or has dealt with it where there is no answer. */
+  /**
+   * Sends a frame; resolves when the node has answered it, or has dealt with it where there is no
+   * answer.
+   */
   frame(door: Door, text: string): Promise<void>
   /** A recorded frame of another node, said by the peer that is linked. */
   recorded(name: string): Json
@@ -138,7 +141,10 @@ class Wire {
     })
   }
 
-  /** The node reads the frames of a connection in their order, so that when it answers the second it has read the first. */
+  /**
+   * The node reads the frames of a connection in their order, so that when it answers the second it
+   * has read the first.
+   */
   async deal(text: string): Promise<void> {
     this.sent++
     this.connection.send(text)

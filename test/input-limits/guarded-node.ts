@@ -1,4 +1,7 @@
-/** A node in a process of its own that its parent can weigh: it answers what it has cost so far, what it holds, and how it reads a file. */
+/**
+ * A node in a process of its own that its parent can weigh: it answers what it has cost so far,
+ * what it holds, and how it reads a file.
+ */
 import { createNode, type SettingsInput, settingsOfOperator } from '../../src/node/index.ts'
 
 export interface Question {

@@ -1,4 +1,7 @@
-/** No text that comes from outside stops, slows or fills a node. The long test sends every shape into every way in. */
+/**
+ * No text that comes from outside stops, slows or fills a node. The long test sends every shape
+ * into every way in.
+ */
 import { afterAll, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'
 import { heldAfter, REQUEST_CHARACTERS } from './bounded.ts'

@@ -8,13 +8,17 @@ const SHORT = 100_000
 const LONG = 800_000
 const SHORT_TIMES = 3
 const LONG_TIMES = 5
-/** For eight times the text: a little more than eight times the processor time, and room for a garbage collection. */
+/**
+ * For eight times the text: a little more than eight times the processor time, and room for a
+ * garbage collection.
+ */
 const FACTOR_MAX = 12
 const SLACK_MS = 20
 
 /**
- * Undefined, or what grows too fast. Other work on the machine can slow the longer text more than the shorter, so only what does so twice in a row
- * counts. Nothing gets by: a cost that grows with the square is 64 times as high for eight times the text, far beyond the limit, each time.
+ * Undefined, or what grows too fast. Other work on the machine can slow the longer text more than
+ * the shorter, so only what does so twice in a row counts. Nothing gets by: a cost that grows with
+ * the square is 64 times as high for eight times the text, far beyond the limit, each time.
  */
 export async function growthProblem(
   border: Border,
@@ -41,7 +45,8 @@ async function growthSeen(
   const first = await costMs(border, way, long)
   if (first <= SLACK_MS) return undefined
   const short = jsonOf(SHORT)
-  // Whatever else the node does adds to a cost, so the least one is the nearest to that of the text.
+  // Whatever else the node does adds to a cost, so the least one is the nearest to that of the
+  // text.
   let shortMs = Number.POSITIVE_INFINITY
   for (let times = 0; times < SHORT_TIMES; times++)
     shortMs = Math.min(shortMs, await costMs(border, way, short))

@@ -1,6 +1,7 @@
 /**
- * Texts that are easy to send and have been hard to read somewhere: runs of one character, brackets without end, many of something small. Each
- * comes as a JSON value too. Which characters it is made of is drawn.
+ * Texts that are easy to send and have been hard to read somewhere: runs of one character, brackets
+ * without end, many of something small. Each comes as a JSON value too. Which characters it is made
+ * of is drawn.
  */
 import type { Random } from '../../src/base/index.ts'
 
@@ -47,7 +48,8 @@ function textShape(name: string, units: readonly string[]): Shape {
     json(random, length) {
       const unit = units[random.int(units.length)] as string
       const run = unit.repeat(Math.ceil(length / (JSON.stringify(unit).length - 2)))
-      // A run that ends the text is often easy; one that something follows is what makes readers go back.
+      // A run that ends the text is often easy; one that something follows is what makes readers go
+      // back.
       return JSON.stringify(`a${run}${random.int(2) === 0 ? 'b' : ''}`)
     },
   }

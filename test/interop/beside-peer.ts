@@ -1,4 +1,6 @@
-/** A live node and a scripted peer on one modelled network, in virtual time; both end with the test. */
+/**
+ * A live node and a scripted peer on one modelled network, in virtual time; both end with the test.
+ */
 import { onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'

@@ -1,6 +1,7 @@
 /**
- * Answers of the Python implementation about discovery, beside ours to the same questions: the same members in the same order, of the same
- * types down to the difference between `1` and `1.0`. What is in a catalog differs from node to node, so lists are compared by their first item.
+ * Answers of the Python implementation about discovery, beside ours to the same questions: the same
+ * members in the same order, of the same types down to the difference between `1` and `1.0`. What
+ * is in a catalog differs from node to node, so lists are compared by their first item.
  */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

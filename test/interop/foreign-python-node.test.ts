@@ -1,4 +1,6 @@
-/** Two nodes of one cluster beside a node of the Python implementation in another, linked with both. */
+/**
+ * Two nodes of one cluster beside a node of the Python implementation in another, linked with both.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
 import { createNode, type Node, type NodeQueues } from '../../src/node/index.ts'

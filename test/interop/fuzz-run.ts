@@ -1,4 +1,7 @@
-/** Throws the fuzzer's frames at a live node over one protocol while a neighbour keeps calling, and reports what happened. */
+/**
+ * Throws the fuzzer's frames at a live node over one protocol while a neighbour keeps calling, and
+ * reports what happened.
+ */
 
 import { connect as connectTcp, type Socket } from 'node:net'
 import { WebSocket } from 'ws'
@@ -25,7 +28,9 @@ export interface FuzzReport {
 const BATCH = 50
 const PROBE = '{"role":"rpc","u":"probe","cmds":[{"name":"x","fun":"echo","args":["alive"]}]}'
 
-/** The attacker's side: sends bytes as messages, tells when the probe's answer or the end arrives. */
+/**
+ * The attacker's side: sends bytes as messages, tells when the probe's answer or the end arrives.
+ */
 interface Attacker {
   send(bytes: Buffer): void
   /** Resolves true when the probe is answered, false when the connection ends first. */
@@ -66,7 +71,8 @@ export async function fuzz(
       attacker.send(frame.bytes)
     }
     if (!(await attacker.probe())) {
-      // A status that says it is of another cluster, or of this very node, is refused and the connection ends: the protocol wants it so.
+      // A status that says it is of another cluster, or of this very node, is refused and the
+      // connection ends: the protocol wants it so.
       const refused = refusals(node)
       if (fatal || refused > refusedBefore) expectedCloses++
       else unexpectedCloses.push(`before frame ${sent} of seed ${seed}: ${kinds.join(', ')}`)

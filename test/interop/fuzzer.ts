@@ -1,8 +1,9 @@
 /**
  * Hostile frames, from a seed: what a broken, careless or malicious client may put on a connection.
  *
- * Every frame is either harmless to the connection (it must be answered or ignored, and the connection must go on) or of a kind that
- * ends the stream (too large a message, broken framing): the generator says which.
+ * Every frame is either harmless to the connection (it must be answered or ignored, and the
+ * connection must go on) or of a kind that ends the stream (too large a message, broken framing):
+ * the generator says which.
  */
 import { createVirtualEnv, type Random } from '../../src/base/index.ts'
 

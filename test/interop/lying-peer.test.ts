@@ -1,4 +1,7 @@
-/** A neighbour that lies: about others, about itself, and without end. Two honest nodes must not notice, and what it said is counted. */
+/**
+ * A neighbour that lies: about others, about itself, and without end. Two honest nodes must not
+ * notice, and what it said is counted.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
 import { createNode, type Node } from '../../src/node/index.ts'

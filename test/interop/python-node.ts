@@ -1,6 +1,7 @@
 /**
- * What a node of the Python implementation does with the messages of others: it answers a cluster over the first link it has to it, whoever
- * asked, enqueues every copy of a message, and passes publications on to whoever is not in the path of its copy.
+ * What a node of the Python implementation does with the messages of others: it answers a cluster
+ * over the first link it has to it, whoever asked, enqueues every copy of a message, and passes
+ * publications on to whoever is not in the path of its copy.
  */
 import { type Json, ScriptedPeer, type ScriptedPeerOptions } from './scripted-peer.ts'
 

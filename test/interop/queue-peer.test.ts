@@ -1,4 +1,7 @@
-/** A live node with queues, and a peer of another cluster that says what the protocol's description has it say about queues. */
+/**
+ * A live node with queues, and a peer of another cluster that says what the protocol's description
+ * has it say about queues.
+ */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'

@@ -1,4 +1,7 @@
-/** The scripted Python member does what the recorded ones did, and members of this implementation get along with it. */
+/**
+ * The scripted Python member does what the recorded ones did, and members of this implementation
+ * get along with it.
+ */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { createSeededRandom, createVirtualEnv } from '../../src/base/index.ts'
@@ -68,7 +71,8 @@ describe('the scripted Python member', () => {
     for (const { from, id, kind, payload, rpc, to } of messages) {
       if (kind === 'raft-rpc-request') {
         const sender = all.get(from) as PythonRaftMember
-        // What it has itself: a candidate has voted for itself, and a leader has the entries that it sends.
+        // What it has itself: a candidate has voted for itself, and a leader has the entries that
+        // it sends.
         if (rpc === 'request_vote' && sender.term < (payload.term as number)) sender.campaign()
         for (const sent of (payload.entries ?? []) as PythonEntry[])
           sender.log[sent.index - 1] = sent
@@ -157,7 +161,10 @@ function startMember(terms: readonly number[], term: number): Member {
   return member
 }
 
-/** A leader of this implementation in virtual time, with a Python member that has every entry and one that has none. */
+/**
+ * A leader of this implementation in virtual time, with a Python member that has every entry and
+ * one that has none.
+ */
 async function startLeader(log: { readonly from: number }) {
   const env = createVirtualEnv({ seed: 1 })
   const ids = [SELF, 'ws://b:1', 'ws://c:1']

@@ -1,7 +1,8 @@
 /**
- * Sessions recorded between a client and a node of the Python implementation, replayed against a live node of ours: what the client sent is
- * sent again, and every answer must be the same, field for field. Identifiers come from the client, so they match too; clocks, durations and the
- * place a function ran at do not. Where we answer differently on purpose, the test says what and why.
+ * Sessions recorded between a client and a node of the Python implementation, replayed against a
+ * live node of ours: what the client sent is sent again, and every answer must be the same, field
+ * for field. Identifiers come from the client, so they match too; clocks, durations and the place a
+ * function ran at do not. Where we answer differently on purpose, the test says what and why.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -133,7 +134,10 @@ const DIFFERENT: Record<
   },
 }
 
-/** Scenarios in which the recorded node closed the connection on a bad frame; ours answers and stays. */
+/**
+ * Scenarios in which the recorded node closed the connection on a bad frame; ours answers and
+ * stays.
+ */
 const ANSWERED_INSTEAD: Record<string, Record<string, unknown>> = {
   'raw-bad-json': { u: 'unknown', ...failed('ValidationError: the frame is not JSON') },
   'raw-empty-frame': { u: 'unknown', ...failed('ValidationError: the frame is not JSON') },
@@ -149,7 +153,9 @@ const ANSWERED_INSTEAD: Record<string, Record<string, unknown>> = {
   },
 }
 
-/** Scenarios whose answer describes the node or several nodes: compared by their own tests below. */
+/**
+ * Scenarios whose answer describes the node or several nodes: compared by their own tests below.
+ */
 const DESCRIBES_A_NODE = new Set([
   'cluster-map',
   'list-peers',

@@ -76,7 +76,8 @@ describe('recorded TCP bytes', () => {
       .toEqual(['hello', '0123456789012345678901234567890123456789'.slice(0, 30)])
     await connection.sendStream(['abcd', 'efgh', 'ij'])
     const sent = await take(socket, streamAnswer.hex.length / 2)
-    // Pieces of unknown number end with an empty chunk; the recording, which knew its end, marked the last one.
+    // Pieces of unknown number end with an empty chunk; the recording, which knew its end, marked
+    // the last one.
     expect(sent.slice(0, 56)).toBe(streamAnswer.hex.slice(0, 56))
     socket.destroy()
     await listener.close()

@@ -1,8 +1,10 @@
 /**
- * What a frame between nodes looks like: the shapes of the recorded frames, and a judge that compares a frame with them.
+ * What a frame between nodes looks like: the shapes of the recorded frames, and a judge that
+ * compares a frame with them.
  *
- * Nodes of the Python implementation drop the link over a member they do not know, an enum word they do not know, or one that is missing. So
- * a frame is judged strictly: the same members, of the same JSON types, as in the recordings of its kind.
+ * Nodes of the Python implementation drop the link over a member they do not know, an enum word
+ * they do not know, or one that is missing. So a frame is judged strictly: the same members, of the
+ * same JSON types, as in the recordings of its kind.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -15,7 +17,9 @@ type Json = null | boolean | number | string | readonly Json[] | { readonly [key
 interface Shape {
   readonly types: Set<string>
   members?: Map<string, Shape>
-  /** Times the object was seen, and how often with each member: a member missing once is optional. */
+  /**
+   * Times the object was seen, and how often with each member: a member missing once is optional.
+   */
   seen: number
   readonly present: Map<string, number>
   element?: Shape

@@ -1,4 +1,7 @@
-/** A node that comes and goes beside a node of the Python implementation, which calls it before it says who it is. */
+/**
+ * A node that comes and goes beside a node of the Python implementation, which calls it before it
+ * says who it is.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'

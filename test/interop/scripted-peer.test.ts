@@ -1,5 +1,6 @@
 /**
- * One live node and a scripted peer that says what a node of the Python implementation was recorded saying. Both link directions, virtual time.
+ * One live node and a scripted peer that says what a node of the Python implementation was recorded
+ * saying. Both link directions, virtual time.
  */
 import { describe, expect, it } from 'vitest'
 import { encodeJson } from '../../src/wire/index.ts'

@@ -1,6 +1,7 @@
 /**
- * A node of the Python implementation, as far as its recorded frames tell: it dials and is dialled, says what was recorded, keeps what it
- * is told, and holds to the recorded rules (a frame over 1 MiB on a link it dialled, or 60 s without a frame, ends the link).
+ * A node of the Python implementation, as far as its recorded frames tell: it dials and is dialled,
+ * says what was recorded, keeps what it is told, and holds to the recorded rules (a frame over 1
+ * MiB on a link it dialled, or 60 s without a frame, ends the link).
  */
 import { readFileSync } from 'node:fs'
 import type { Env } from '../../src/base/index.ts'
@@ -28,7 +29,10 @@ export interface ScriptedPeerOptions {
   readonly port: number
   readonly clusterId?: string
   readonly instanceId?: string
-  /** Answer STATUS on accepted links, close idle links: what the Python implementation does by itself. Default true. */
+  /**
+   * Answer STATUS on accepted links, close idle links: what the Python implementation does by
+   * itself. Default true.
+   */
   readonly alive?: boolean
   /** Told of every frame that comes in. */
   readonly onMessage?: (frame: Json) => void
@@ -89,7 +93,10 @@ export class ScriptedPeer {
     this.#follow(this.#dialed, true)
   }
 
-  /** A recorded frame as this peer would say it now: its own URL, the other's, the cluster and the time put in. */
+  /**
+   * A recorded frame as this peer would say it now: its own URL, the other's, the cluster and the
+   * time put in.
+   */
   recorded(name: string, other = this.#other): Json {
     const text = readFileSync(
       new URL(`../vectors/peer-frames/${name}.json`, import.meta.url),
@@ -122,8 +129,9 @@ export class ScriptedPeer {
   }
 
   /**
-   * Calls a function of the other node as a Python node does that finds its own link gone: over a new connection, on which the call comes first
-   * and the STATUS seconds later or never. Resolves with the payload of the answer, whichever link that takes.
+   * Calls a function of the other node as a Python node does that finds its own link gone: over a
+   * new connection, on which the call comes first and the STATUS seconds later or never. Resolves
+   * with the payload of the answer, whichever link that takes.
    */
   async call(url: string, command: string, args: readonly unknown[] = []): Promise<Json> {
     if (this.#dialed?.isOpen !== true) await this.dial(url)

@@ -37,7 +37,10 @@ describe('the guide of the ledger', () => {
   })
   afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-  /** The program gives its nodes two seconds to know one another. On a busy machine they take longer. */
+  /**
+   * The program gives its nodes two seconds to know one another. On a busy machine they take
+   * longer.
+   */
   const PAUSE = /await new Promise\(.*\) \/\/ until they know one another/
   const KNOWN = `
 const knows = async (node, fun) =>

@@ -7,7 +7,10 @@ import { root } from '../../scripts/bootstrap.mjs'
 
 const run = promisify(execFile)
 
-/** Prints the modules of the ledger that are loaded after a node without one has run, and after a node with one. */
+/**
+ * Prints the modules of the ledger that are loaded after a node without one has run, and after a
+ * node with one.
+ */
 const program = `
 import { registerHooks } from 'node:module'
 const loaded = new Set()

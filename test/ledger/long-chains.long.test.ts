@@ -1,4 +1,7 @@
-/** What a ledger costs grows with the work, not with its length. Measured in a process of its own, as programs run it. */
+/**
+ * What a ledger costs grows with the work, not with its length. Measured in a process of its own,
+ * as programs run it.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Role, startRole } from '../../bench/role.ts'
 import type { LedgerRole } from '../../bench/roles/ledger.ts'

@@ -1,4 +1,7 @@
-/** The ledger of a node: kept over restarts, read and verified by others, and refused once somebody has changed it. */
+/**
+ * The ledger of a node: kept over restarts, read and verified by others, and refused once somebody
+ * has changed it.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'

@@ -1,4 +1,7 @@
-/** Organisations and queues of the Python implementation, step by step: the same blocks, decisions and refusals come out. */
+/**
+ * Organisations and queues of the Python implementation, step by step: the same blocks, decisions
+ * and refusals come out.
+ */
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'

@@ -35,7 +35,9 @@ export async function storeSealedChain(file: string, blocks: number): Promise<Ch
   return ledger.chain
 }
 
-/** Changes each byte of the first, the second and the last block in turn. The file stays as it is. */
+/**
+ * Changes each byte of the first, the second and the last block in turn. The file stays as it is.
+ */
 export async function expectChangedBytesRefused(file: string): Promise<void> {
   const db = new DatabaseSync(file, { readOnly: true })
   const [row] = db.prepare('SELECT * FROM chains').all() as unknown as [ChainRow]

@@ -1,4 +1,7 @@
-/** What operators do to queues, on real nodes: always asked of another node than the one that has the queue. */
+/**
+ * What operators do to queues, on real nodes: always asked of another node than the one that has
+ * the queue.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

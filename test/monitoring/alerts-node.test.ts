@@ -1,4 +1,6 @@
-/** An alert's whole life on a running node, from the load that collapses to the load that is back. */
+/**
+ * An alert's whole life on a running node, from the load that collapses to the load that is back.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { Env } from '../../src/base/index.ts'
 import { connect } from '../../src/client-node.ts'
@@ -88,7 +90,8 @@ describe('a node whose throughput collapses', () => {
       cluster_id: 'oak',
     })
 
-    // In time-lapse a short delay of a loaded machine is a long stall, which would explain the alert.
+    // In time-lapse a short delay of a loaded machine is a long stall, which would explain the
+    // alert.
     const toldByDoctor = () => {
       const facts = node.diagnosis()
       return diagnose([{ ...facts, process: { ...facts.process, stalls: [] } }]).filter(
@@ -155,7 +158,10 @@ function outcomeOf(line: string): string {
   return line.replace(/^.* - Alert \S+ (\w+).*$/, '$1')
 }
 
-/** Calls a node a few times a second of its own time while it is started: below five a second, no drop would be judged. */
+/**
+ * Calls a node a few times a second of its own time while it is started: below five a second, no
+ * drop would be judged.
+ */
 async function createLoad(url: string, { timers }: Env) {
   const client = await connect(url)
   let stop = (): void => {}

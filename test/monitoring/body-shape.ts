@@ -1,16 +1,22 @@
 /**
- * Compares the shape of two JSON bodies: the members of every object, in their order, and the kind of every value. What a recorded body
- * of the Python implementation has, ours must have too; ours may have more.
+ * Compares the shape of two JSON bodies: the members of every object, in their order, and the kind
+ * of every value. What a recorded body of the Python implementation has, ours must have too; ours
+ * may have more.
  */
 
 export interface ShapeOptions {
-  /** Paths whose members are named by data, not by the protocol: their recorded keys may be missing. `*` stands for any one step. */
+  /**
+   * Paths whose members are named by data, not by the protocol: their recorded keys may be missing.
+   * `*` stands for any one step.
+   */
   readonly maps?: readonly string[]
   /** Paths that may be null on our side where the recording has a value that nobody measured. */
   readonly unmeasured?: readonly string[]
 }
 
-/** One line for each difference, empty when there is none. An integer and a float are the same kind. */
+/**
+ * One line for each difference, empty when there is none. An integer and a float are the same kind.
+ */
 export function shapeDifferences(
   recorded: unknown,
   ours: unknown,
@@ -23,7 +29,8 @@ export function shapeDifferences(
   function compare(path: string, expected: unknown, actual: unknown): void {
     const name = path === '' ? '(body)' : path
     if (actual === null && expected !== null && matches(options.unmeasured, path)) return
-    // What is null in one node's recording has a value in another's, and the reverse: a null tells nothing of the shape.
+    // What is null in one node's recording has a value in another's, and the reverse: a null tells
+    // nothing of the shape.
     if (expected === null || actual === null) {
       if (actual === undefined) differences.push(`${name}: missing`)
       return
@@ -103,7 +110,9 @@ export const MONITORING_MAPS = [
   'persistence_snapshots.fabric.snapshot_restored_counts',
 ] as const
 
-/** Numbers the Python implementation makes up; null is the honest answer where nothing was measured. */
+/**
+ * Numbers the Python implementation makes up; null is the honest answer where nothing was measured.
+ */
 export const MONITORING_UNMEASURED = [
   'connections.average_connection_latency_ms',
   'performance.latency.p99_ms',

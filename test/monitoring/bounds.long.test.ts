@@ -1,6 +1,7 @@
 /**
- * Monitoring for ten minutes without anything to do, and ten under load (BOUNDS_MINUTES for another time each; from four on the history of events is full in time): no store of telemetry grows beyond
- * its bound, and the memory of the node stays flat. The node has a process of its own.
+ * Monitoring for ten minutes without anything to do, and ten under load (BOUNDS_MINUTES for another
+ * time each; from four on the history of events is full in time): no store of telemetry grows
+ * beyond its bound, and the memory of the node stays flat. The node has a process of its own.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { startRole } from '../../bench/role.ts'
@@ -10,11 +11,17 @@ import { parseExposition } from './exposition-parser.ts'
 
 const MINUTES = Number(process.env.BOUNDS_MINUTES ?? 10)
 const SAMPLES = 20
-/** Of each stretch: the process still grows to its working size, and stores fill up to their bounds. */
+/**
+ * Of each stretch: the process still grows to its working size, and stores fill up to their bounds.
+ */
 const WARM_UP_SHARE = 0.4
-/** Of what can be reached. Several hundred thousand operations must not leave more than this behind. */
+/**
+ * Of what can be reached. Several hundred thousand operations must not leave more than this behind.
+ */
 const GROWTH_BYTES_MAX = 3_000_000
-/** An event with its ids and metadata, for stores that are not full yet when the run is a short one. */
+/**
+ * An event with its ids and metadata, for stores that are not full yet when the run is a short one.
+ */
 const ENTRY_BYTES_MAX = 2_000
 /** The resident set also holds what V8 keeps in reserve. */
 const RSS_GROWTH_SHARE_MAX = 0.1
@@ -91,7 +98,8 @@ describe('telemetry', () => {
       )
       const roomForEvents = ENTRY_BYTES_MAX * Math.max(0, entriesOf(last) - entriesOf(first))
       expect(growth, `reachable, ${what}`).toBeLessThan(GROWTH_BYTES_MAX + roomForEvents)
-      // While stores fill up, in a run that is too short for them, V8 widens its heap by several times what they take.
+      // While stores fill up, in a run that is too short for them, V8 widens its heap by several
+      // times what they take.
       if (roomForEvents === 0 || what === 'idle') {
         expect(rssGrowth, `resident, ${what}`).toBeLessThan(RSS_GROWTH_SHARE_MAX * first.rssBytes)
       }

@@ -1,4 +1,7 @@
-/** What can happen to the cache of a node, in the order of the scene. Metrics declare which of it moves them. */
+/**
+ * What can happen to the cache of a node, in the order of the scene. Metrics declare which of it
+ * moves them.
+ */
 export const CACHE_EVENTS = [
   'cache operations',
   'cache is full',

@@ -1,4 +1,7 @@
-/** Who is connected, and how an operator frees what a consumer that hangs has: on real nodes, asked of another node than the one of the client. */
+/**
+ * Who is connected, and how an operator frees what a consumer that hangs has: on real nodes, asked
+ * of another node than the one of the client.
+ */
 import { afterEach, expect, it, vi } from 'vitest'
 import { createRealEnv, type LogScope, silentLog } from '../../src/base/index.ts'
 import { type Client, connect } from '../../src/client-node.ts'

@@ -1,4 +1,6 @@
-/** `mpreg dashboard` against a real node; the browser is a program that notes the address it gets. */
+/**
+ * `mpreg dashboard` against a real node; the browser is a program that notes the address it gets.
+ */
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

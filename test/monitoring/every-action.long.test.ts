@@ -1,6 +1,8 @@
 /**
- * Every action that a node offers, on a real fabric, asked of another node than the one concerned: by the API, `mpreg act`, `mpreg console` and the
- * dashboard; each with its record and its undo. The list is the table of actions itself, so a new action fails here until {@link EXAMPLES} has it.
+ * Every action that a node offers, on a real fabric, asked of another node than the one concerned:
+ * by the API, `mpreg act`, `mpreg console` and the dashboard; each with its record and its undo.
+ * The list is the table of actions itself, so a new action fails here until {@link EXAMPLES} has
+ * it.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,10 +22,16 @@ import { mpreg } from '../support/run-mpreg.ts'
 import { type Supervised, supervise } from '../support/supervise.ts'
 
 interface Example {
-  /** Makes something to act on. @returns its id */
+  /**
+   * Makes something to act on.
+   * @returns its id
+   */
   subject(): Promise<string>
   readonly input?: Readonly<Record<string, string | number | boolean | readonly string[]>>
-  /** How it is taken back: others can not reach the node any more, or it can be taken back for a moment only. Default: by the same means. */
+  /**
+   * How it is taken back: others can not reach the node any more, or it can be taken back for a
+   * moment only. Default: by the same means.
+   */
   readonly undo?: 'by the printed command' | 'too late'
 }
 

@@ -55,7 +55,8 @@ describe('a processor profile over HTTP', () => {
         isOver = true
       },
     )
-    // Not before: what the compiler has made part of its caller by then, the profiler does not tell apart from it.
+    // Not before: what the compiler has made part of its caller by then, the profiler does not tell
+    // apart from it.
     await begun
     while (!isOver) {
       await node.call('sheep')

@@ -1,6 +1,7 @@
 /**
- * Reads Prometheus text and OpenMetrics, character by character and by the grammar of their specifications. It shares nothing with the
- * renderer it is there to check, and refuses whatever the grammar does not allow.
+ * Reads Prometheus text and OpenMetrics, character by character and by the grammar of their
+ * specifications. It shares nothing with the renderer it is there to check, and refuses whatever
+ * the grammar does not allow.
  */
 
 export interface Family {

@@ -1,4 +1,7 @@
-/** A node that exists only as the views the monitoring service reads: two nodes of one cluster, a little of everything measured. */
+/**
+ * A node that exists only as the views the monitoring service reads: two nodes of one cluster, a
+ * little of everything measured.
+ */
 import type { GraphView, MonitorViews, NodeFigures } from '../../src/http-api/index.ts'
 import type {
   Alert,

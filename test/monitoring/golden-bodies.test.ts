@@ -48,7 +48,10 @@ const recordings = ['node-a', 'node-b'].flatMap((node) =>
     .filter(({ file }) => !BETTER.has(file)),
 )
 
-/** Views with every optional part filled in from what node-a recorded, and a node without any of them, as node-b. */
+/**
+ * Views with every optional part filled in from what node-a recorded, and a node without any of
+ * them, as node-b.
+ */
 function viewsOf(node: string) {
   if (node === 'node-b') return fakeViews()
   const body = (file: string) => recordedBody(node, `${file}.json`)
@@ -72,7 +75,10 @@ function recordedBody(node: string, file: string): any {
   return JSON.parse(readFileSync(join(vectors, node, file), 'utf8'))
 }
 
-/** What a node-b without discovery answers in its own words: the short form, where the Python node gives the long one. */
+/**
+ * What a node-b without discovery answers in its own words: the short form, where the Python node
+ * gives the long one.
+ */
 const SHORT_FORMS = new Set([
   'discovery_summary.json',
   'discovery_cache.json',

@@ -13,7 +13,10 @@ interface Answer {
 
 const SOURCES = new URL('../../src/index.ts', import.meta.url).href
 const TOKEN = 'operators-only'
-/** Elm keeps dialling the port of the killed node, which a node of another test may get: that one must not join. */
+/**
+ * Elm keeps dialling the port of the killed node, which a node of another test may get: that one
+ * must not join.
+ */
 const CLUSTER = `killed-action-${process.pid}`
 const MESSAGES = 300
 /** That the other queue takes before the node is killed. */
@@ -78,7 +81,8 @@ it('has done it once when it is back, which the record says, and so does the fir
   const found = () => node.ask('queues', 'discover', 'letters')
   await vi.waitFor(async () => expect(await found()).toHaveLength(1), WAIT)
 
-  // The other queue takes some of the messages, and answers to no other one: the move can not end before the node is killed.
+  // The other queue takes some of the messages, and answers to no other one: the move can not end
+  // before the node is killed.
   const { promise: isInTheMiddle, resolve } = Promise.withResolvers<void>()
   const { send } = letters.durably
   let sent = 0

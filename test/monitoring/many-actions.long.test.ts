@@ -1,4 +1,7 @@
-/** A thousand actions of twenty people at once, some of whom lose their connection and ask again: none is lost, and none is done twice. */
+/**
+ * A thousand actions of twenty people at once, some of whom lose their connection and ask again:
+ * none is lost, and none is done twice.
+ */
 import { request } from 'node:http'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import type { Node, SettingsInput } from '../../src/node/index.ts'

@@ -1,4 +1,7 @@
-/** The event that moves each metric, or one event for each value of its label. `nothing`: it stays as it is while the node runs. */
+/**
+ * The event that moves each metric, or one event for each value of its label. `nothing`: it stays
+ * as it is while the node runs.
+ */
 export const METRIC_EVENTS: Readonly<Record<string, string | Readonly<Record<string, string>>>> = {
   node_info: 'nothing',
   node_uptime_seconds: 'time passes',

@@ -49,7 +49,10 @@ describe('the numbers a node shows', () => {
       return numbers
     }
 
-    /** What a node concludes from how quickly it is answered: on a busy machine it may have done so before the event. */
+    /**
+     * What a node concludes from how quickly it is answered: on a busy machine it may have done so
+     * before the event.
+     */
     const wasConcludedBefore = (name: string) =>
       (/health_status|degraded_connections/.test(name) && changed.has(name)) ||
       (name.includes('_bottlenecks[]') && seen.has(name))

@@ -1,4 +1,7 @@
-/** What operators do to the links, routes and announcements of a node, on real nodes: always asked of another node of its cluster. */
+/**
+ * What operators do to the links, routes and announcements of a node, on real nodes: always asked
+ * of another node of its cluster.
+ */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { bridgedTo } from '../../src/testing/index.ts'

@@ -1,6 +1,7 @@
 /**
- * What can happen to a node, one thing after another: a node of the cluster `oak` that others join, call, fail and leave. Each event is
- * made to happen for real; which numbers it must move is said in number-sources.ts.
+ * What can happen to a node, one thing after another: a node of the cluster `oak` that others join,
+ * call, fail and leave. Each event is made to happen for real; which numbers it must move is said
+ * in number-sources.ts.
  */
 import { type Client, connect } from '../../src/client-node.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -128,7 +129,8 @@ export async function createScene(): Promise<Scene> {
 
   const peer = (name: string) => peers.get(name) as MonitoredNode
   const bad = async (times: number) => {
-    // Of a second so many requests are kept, and the share of correlations that succeed is that of the kept ones: a new second has room.
+    // Of a second so many requests are kept, and the share of correlations that succeed is that of
+    // the kept ones: a new second has room.
     await sleep(1_000)
     for (let i = 0; i < times; i++) await client.call('bad').catch(() => {})
   }
@@ -182,7 +184,8 @@ export async function createScene(): Promise<Scene> {
       },
       async calls() {
         for (let i = 0; i < CALLS; i++) await client.call('good', i)
-        // One call in ten, and longer than any before, so that every percentile above the median sees them.
+        // One call in ten, and longer than any before, so that every percentile above the median
+        // sees them.
         const { metrics } = (await node.json('/metrics/rpc')).body as {
           metrics: { p99_latency_ms: number }
         }
@@ -334,7 +337,9 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/** Holds up the event loop without using the processor, as a synchronous read of a slow disk does. */
+/**
+ * Holds up the event loop without using the processor, as a synchronous read of a slow disk does.
+ */
 function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }

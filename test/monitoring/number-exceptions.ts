@@ -1,4 +1,7 @@
-/** Numbers that no event of the scene moves: those that nothing moves while a node runs, and those that take rarer or rougher events. */
+/**
+ * Numbers that no event of the scene moves: those that nothing moves while a node runs, and those
+ * that take rarer or rougher events.
+ */
 
 const on = (path: string, prefix: string, ...fields: readonly string[]) =>
   fields.map((field) => `${path} ${prefix}${field}`)
@@ -10,7 +13,10 @@ const resolver = (...fields: readonly string[]) =>
 /** Of catalog entries. */
 const ABSENT_KINDS = ['cache_profiles', 'caches', 'queues', 'services']
 
-/** By the reason. They may appear in the course of the scene; once there, they must stay as they are. */
+/**
+ * By the reason. They may appear in the course of the scene; once there, they must stay as they
+ * are.
+ */
 export const CONSTANT: Readonly<Record<string, readonly string[]>> = {
   'where the node listens, since it started': [
     '/ monitoring_port',
@@ -265,8 +271,9 @@ export const ELSEWHERE: readonly Elsewhere[] = [
 ]
 
 /**
- * There only sometimes. Bottlenecks while the machine is busy enough: the processor time and memory they are taken from move with their own events.
- * Suggestions for the moment in which a cluster has been heard of, and its link has not. Denials once somebody has been turned away.
+ * There only sometimes. Bottlenecks while the machine is busy enough: the processor time and memory
+ * they are taken from move with their own events. Suggestions for the moment in which a cluster has
+ * been heard of, and its link has not. Denials once somebody has been turned away.
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
   // Where no function has half of a figure.
@@ -292,7 +299,10 @@ export const NOT_ALWAYS_THERE: readonly string[] = [
   ...on('/diagnosis', 'diagnosis.slow_clusters[].', 'limit_ms', 'round_trip_ms', 'since'),
 ]
 
-/** Events that metrics declare, and that are too rare or too rough for the scene: the test that makes each happen. */
+/**
+ * Events that metrics declare, and that are too rare or too rough for the scene: the test that
+ * makes each happen.
+ */
 export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   'a cluster in trouble': {
     file: 'test/fabric/recovery.test.ts',

@@ -1,6 +1,7 @@
 /**
- * Every number a node shows over HTTP, by where it stands: `/metrics/rpc metrics.p95_latency_ms`. Indices of lists become `[]` and keys that data
- * names (clusters, urls, ids) become `*`, so that one name stands for all numbers of a kind.
+ * Every number a node shows over HTTP, by where it stands: `/metrics/rpc metrics.p95_latency_ms`.
+ * Indices of lists become `[]` and keys that data names (clusters, urls, ids) become `*`, so that
+ * one name stands for all numbers of a kind.
  */
 
 import { get } from 'node:http'
@@ -13,7 +14,10 @@ export type Numbers = ReadonlyMap<string, readonly number[]>
 /** What to ask on a path that needs to be asked something: one or several questions. */
 export type Questions = Readonly<Record<string, readonly string[]>>
 
-/** Answers that are not numbers to look at: pictures of the process, the contract, and the index, whose only numbers are elsewhere too. */
+/**
+ * Answers that are not numbers to look at: pictures of the process, the contract, and the index,
+ * whose only numbers are elsewhere too.
+ */
 const NOT_ASKED = new Set(['/debug/profile', '/debug/heap', '/openapi.json'])
 
 interface Endpoint {

@@ -1,6 +1,8 @@
 /**
- * Which event moves each number that a node shows as JSON. Those of metrics are in metric-events.ts. A number without a source in any of the
- * lists makes the test fail. Names are those of number-leaves.ts. A number that several events move stands with the one that says most about it.
+ * Which event moves each number that a node shows as JSON. Those of metrics are in
+ * metric-events.ts. A number without a source in any of the lists makes the test fail. Names are
+ * those of number-leaves.ts. A number that several events move stands with the one that says most
+ * about it.
  */
 import type { NumberEvent } from './number-events.ts'
 

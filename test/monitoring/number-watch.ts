@@ -1,8 +1,14 @@
-/** Waits until everything that an event must move has moved. Each look asks only what is still missing: to ask for all numbers takes long. */
+/**
+ * Waits until everything that an event must move has moved. Each look asks only what is still
+ * missing: to ask for all numbers takes long.
+ */
 import { type DeclaredNumber, unmovedAmong } from './number-declared.ts'
 import { movedBetween, type Numbers, pathOf, updated } from './number-leaves.ts'
 
-/** How long a number may take to show what happened: records are made every five seconds, and later on a busy machine. */
+/**
+ * How long a number may take to show what happened: records are made every five seconds, and later
+ * on a busy machine.
+ */
 const SHOWN_WITHIN_MS = 60_000
 /** Between two looks, ms. */
 const PAUSE_MS = 300

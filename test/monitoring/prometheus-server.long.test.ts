@@ -1,6 +1,7 @@
 /**
- * A real Prometheus server beside a fabric of three processes. For two undisturbed minutes (PROMETHEUS_SECONDS for another time) every scrape
- * succeeds and every rule can be evaluated; then a node is lost, and that is an alert.
+ * A real Prometheus server beside a fabric of three processes. For two undisturbed minutes
+ * (PROMETHEUS_SECONDS for another time) every scrape succeeds and every rule can be evaluated; then
+ * a node is lost, and that is an alert.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -74,7 +74,10 @@ describe('the alerting rules', () => {
   })
 })
 
-/** Tests of promtool, in YAML that is JSON: what a node shows now stays as it is for an hour, and no rule may fire at the end. */
+/**
+ * Tests of promtool, in YAML that is JSON: what a node shows now stays as it is for an hour, and no
+ * rule may fire at the end.
+ */
 function quietHour(exposition: string): object {
   const target = 'instance="alone", job="mpreg"'
   const series = exposition.split('\n').flatMap((line) => {

@@ -1,4 +1,7 @@
-/** The numbers that a node shows of its queues: each moves with an event of its own, and none is without one. */
+/**
+ * The numbers that a node shows of its queues: each moves with an event of its own, and none is
+ * without one.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { metricSections } from '../../src/http-api/prometheus/catalogue.ts'
 import { definitions } from '../../src/node/definitions.ts'
@@ -19,7 +22,10 @@ const OF_OTHERS =
 
 const kindsOfSystems = definitions.flatMap(({ explains = [] }) => explains.map(({ kind }) => kind))
 
-/** No event of the scene moves them: the doctor sees them once a message has waited, or was with a consumer, for seconds. */
+/**
+ * No event of the scene moves them: the doctor sees them once a message has waited, or was with a
+ * consumer, for seconds.
+ */
 const COMES_WITH_TIME =
   /diagnosis\.queues\[\]\.(?:stalled\.|blocked\.|delayed$|failing\.(?:acknowledged|(?:latest_)?seconds)$)/
 

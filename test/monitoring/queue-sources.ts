@@ -1,4 +1,7 @@
-/** Which event moves each number that a node shows of its queues as JSON, in the order of the scene. Those of metrics are in metric-events.ts. */
+/**
+ * Which event moves each number that a node shows of its queues as JSON, in the order of the scene.
+ * Those of metrics are in metric-events.ts.
+ */
 const system = (...fields: readonly string[]) =>
   fields.flatMap((field) => [
     `/metrics/queue metrics.${field}`,

@@ -16,7 +16,10 @@ const rpc = (fabric: TestFabric, index: number) => fabric.node(index).snapshot()
 const knows = (fabric: TestFabric, viewer: number, owner: number, name: string) =>
   fabric.view(viewer)?.catalog.get(fabric.url(owner))?.includes(`functions ${name}@1.0.0`) ?? false
 
-/** What only broken links, detours and departures move, and a scene of healthy nodes therefore does not. */
+/**
+ * What only broken links, detours and departures move, and a scene of healthy nodes therefore does
+ * not.
+ */
 describe('rare numbers of calls between nodes', () => {
   it('calls_lost: the node that runs a call dies', async () => {
     const fabric = await fabricOf(2)

@@ -120,7 +120,8 @@ describe.each([
           ),
         )
       }
-      // Who dialled a link measures it, and here that is the peers; of links among the peers a node knows nothing.
+      // Who dialled a link measures it, and here that is the peers; of links among the peers a node
+      // knows nothing.
       const unknown = [
         '/metrics/connections.connections.average_connection_latency_ms',
         '/topology.topology.summary.graph_diameter',

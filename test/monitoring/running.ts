@@ -1,4 +1,7 @@
-/** A monitoring service on a port of the operating system's choice, over views of a node that does not exist. */
+/**
+ * A monitoring service on a port of the operating system's choice, over views of a node that does
+ * not exist.
+ */
 import { onTestFinished } from 'vitest'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import {

@@ -1,4 +1,7 @@
-/** The settings of running nodes, as an operator reads them and has them read again from any node of the cluster. */
+/**
+ * The settings of running nodes, as an operator reads them and has them read again from any node of
+ * the cluster.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,9 +1,11 @@
 /**
- * Time-lapse: the real world, with every second taking a fraction of one. A node lives in it as it does anywhere, on real sockets; what it does
- * every few seconds, or judges over minutes, can be seen in a test.
+ * Time-lapse: the real world, with every second taking a fraction of one. A node lives in it as it
+ * does anywhere, on real sockets; what it does every few seconds, or judges over minutes, can be
+ * seen in a test.
  *
- * Time waits for a busy machine: a pause of the process counts as {@link PAUSE_MS_MAX}, however long it was. Otherwise each would be many times
- * as long for the nodes, and they would take their peers for dead.
+ * Time waits for a busy machine: a pause of the process counts as {@link PAUSE_MS_MAX}, however
+ * long it was. Otherwise each would be many times as long for the nodes, and they would take their
+ * peers for dead.
  */
 import {
   type Cancel,

@@ -38,7 +38,10 @@ afterAll(async () => {
   files[Symbol.dispose]()
 })
 
-/** Of the answer, with its body. @param shown certificate */
+/**
+ * Of the answer, with its body.
+ * @param shown certificate
+ */
 function ask(path: string, shown?: Minted, options: RequestOptions = {}) {
   const { promise, reject, resolve } = Promise.withResolvers<{ status?: number; body: unknown }>()
   const credentials = shown && { cert: shown.certPem, key: shown.keyPem }

@@ -26,7 +26,10 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** The output of a command that succeeds. @param token of whoever runs it */
+/**
+ * The output of a command that succeeds.
+ * @param token of whoever runs it
+ */
 async function said(token: string, ...words: string[]): Promise<string> {
   const env = { MPREG_MONITORING_URL: monitored.url, MPREG_MONITORING_TOKEN: token }
   const { code, stderr, stdout } = await mpreg(words, env)

@@ -1,4 +1,6 @@
-/** The problem of a node whose settings name a peer that is not there, as its dashboard shows it. */
+/**
+ * The problem of a node whose settings name a peer that is not there, as its dashboard shows it.
+ */
 import type { Problem } from '../../src/wire/index.ts'
 import type { MonitoredNode } from '../support/monitored-node.ts'
 

@@ -1,6 +1,7 @@
 /**
- * Who may ask for what: every path of the monitoring service with every kind of credential. Paths and the permission that each needs are those that
- * the node documents, so a new path is in here by itself. {@link mayAsk} is the rule.
+ * Who may ask for what: every path of the monitoring service with every kind of credential. Paths
+ * and the permission that each needs are those that the node documents, so a new path is in here by
+ * itself. {@link mayAsk} is the rule.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
@@ -96,7 +97,10 @@ const SETTINGS: SettingsInput = {
   tokenKeyFiles: keyFile,
 }
 
-/** A clock that goes on by seconds with each request, so that none comes too soon after the one before. */
+/**
+ * A clock that goes on by seconds with each request, so that none comes too soon after the one
+ * before.
+ */
 function hastyEnv(): { readonly env: Env; hasten(): void } {
   const env = createRealEnv({ log: silentLog })
   const { clock } = env

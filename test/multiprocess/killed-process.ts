@@ -22,7 +22,8 @@ export async function killUnderLoad(
   const answered = new Set(load.answered.map(({ id }) => id))
   const ranUnanswered = ran.filter(({ id, pid }) => pid === victim && !answered.has(id))
   const ascending = (ids: Iterable<number>) => [...ids].sort((a, b) => a - b)
-  // Each call ran exactly once, also those that waited in the victim or had only entered through it.
+  // Each call ran exactly once, also those that waited in the victim or had only entered through
+  // it.
   expect(ascending(ran.map(({ id }) => id))).toEqual(
     Array.from({ length: load.sent }, (_, id) => id),
   )

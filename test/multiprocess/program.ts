@@ -1,6 +1,8 @@
 /**
- * A program that knows nothing of processes, for `mpreg run`. Its folder has `settings.json`, and gets a line in `ran` for each call of `work`.
- * A file `early-queue` names a queue to create before the start. A file `broken` there makes it fail: before it starts its node, after, or by living on without one.
+ * A program that knows nothing of processes, for `mpreg run`. Its folder has `settings.json`, and
+ * gets a line in `ran` for each call of `work`. A file `early-queue` names a queue to create before
+ * the start. A file `broken` there makes it fail: before it starts its node, after, or by living on
+ * without one.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'

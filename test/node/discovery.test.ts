@@ -1,4 +1,7 @@
-/** Discovery as clients of a real node meet it: who may ask what, how often, and what the operator can see of that. */
+/**
+ * Discovery as clients of a real node meet it: who may ask what, how often, and what the operator
+ * can see of that.
+ */
 import { afterEach, describe, expect, it } from 'vitest'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
 import { openSession } from '../interop/wire-session.ts'

@@ -1,4 +1,7 @@
-/** A node with many functions or subscriptions takes one more as easily as a node with few. Processor time is compared, not the clock. */
+/**
+ * A node with many functions or subscriptions takes one more as easily as a node with few.
+ * Processor time is compared, not the clock.
+ */
 import { setTimeout } from 'node:timers/promises'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'

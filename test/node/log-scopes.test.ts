@@ -160,7 +160,10 @@ describe('the log of a running node', () => {
   })
 })
 
-/** Two clusters with a bridge: calls, publications, a goodbye, a crash, and a node that stands still. */
+/**
+ * Two clusters with a bridge: calls, publications, a goodbye, a crash, and a node that stands
+ * still.
+ */
 async function nodesInVirtualTime(heard: Set<string>): Promise<void> {
   const federation = await createFederation({
     nodes: { alpha: 2, beta: 2 },

@@ -415,7 +415,9 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
       await expect.poll(nodesWithIt).toBe(2)
       const handled: number[] = []
       const acknowledged = new Set<number>()
-      /** Acknowledged at a node that was killed before it answered: they are done, or come again. */
+      /**
+       * Acknowledged at a node that was killed before it answered: they are done, or come again.
+       */
       const unanswered = new Set<number>()
       const underWay = Promise.withResolvers<void>()
 

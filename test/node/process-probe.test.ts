@@ -2,14 +2,20 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { createProcessProbe } from '../../src/node/runtime/process-probe.ts'
 
-/** Keeps the event loop from turning until so much processor time is used, however busy the machine is. */
+/**
+ * Keeps the event loop from turning until so much processor time is used, however busy the machine
+ * is.
+ */
 function block(cpuMs: number): void {
   const usedMs = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000
   const end = usedMs() + cpuMs
   while (usedMs() < end);
 }
 
-/** Lets the probe take a sample. On a busy machine a timeout alone may end within the same pass of the timers. */
+/**
+ * Lets the probe take a sample. On a busy machine a timeout alone may end within the same pass of
+ * the timers.
+ */
 async function turn(): Promise<void> {
   await setTimeout(50)
   await setImmediate()

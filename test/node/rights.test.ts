@@ -1,6 +1,7 @@
 /**
- * A page has a token that its visitors can read. It may do what the settings list, and nothing else, at its own node, at another one and in another cluster;
- * the functions there decide by the same name.
+ * A page has a token that its visitors can read. It may do what the settings list, and nothing
+ * else, at its own node, at another one and in another cluster; the functions there decide by the
+ * same name.
  */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { type Client, connect, connectCluster } from '../../src/client-node.ts'

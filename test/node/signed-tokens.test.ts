@@ -1,4 +1,7 @@
-/** Signed tokens of clients: nodes check them alone, and a revoked one is of no use anywhere in the fabric. */
+/**
+ * Signed tokens of clients: nodes check them alone, and a revoked one is of no use anywhere in the
+ * fabric.
+ */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'

@@ -1,4 +1,7 @@
-/** The node under a soak test, in a process of its own: tells its memory when asked, and what is left of it after it stopped. */
+/**
+ * The node under a soak test, in a process of its own: tells its memory when asked, and what is
+ * left of it after it stopped.
+ */
 import { createNode } from '../../src/node/index.ts'
 
 /** `reachable`: memory after a full collection, which stops the node for a moment. */

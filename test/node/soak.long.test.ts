@@ -1,9 +1,10 @@
 /**
- * Ten minutes at half of what the node can do (SOAK_MINUTES for another time): memory stays flat, the slowest answers stay as slow as
- * they were, and nothing is left when the node has stopped.
+ * Ten minutes at half of what the node can do (SOAK_MINUTES for another time): memory stays flat,
+ * the slowest answers stay as slow as they were, and nothing is left when the node has stopped.
  *
- * What the node holds on to is its heap after a full collection. The resident set is many times that: V8 widens its young generation
- * under load and keeps creeping by some pages, so it only gets a bound.
+ * What the node holds on to is its heap after a full collection. The resident set is many times
+ * that: V8 widens its young generation under load and keeps creeping by some pages, so it only gets
+ * a bound.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -18,7 +19,10 @@ const WINDOW_MS = 5_000
 /** Early samples show the process growing to its working size. */
 const WARM_UP_SHARE = 0.3
 const TICK_MS = 10
-/** A client waits rather than run into the node's limit of requests in flight, which a stall of either process could otherwise reach. */
+/**
+ * A client waits rather than run into the node's limit of requests in flight, which a stall of
+ * either process could otherwise reach.
+ */
 const IN_FLIGHT_MAX = 2_000
 /** Several million operations must not leave more than this behind. */
 const REACHABLE_GROWTH_BYTES_MAX = 1_000_000
@@ -107,7 +111,8 @@ async function load(
   while (performance.now() - started < durationMs) {
     await new Promise((resolve) => setTimeout(resolve, TICK_MS))
     const due = ((performance.now() - started) / 1000) * rate
-    // After a stall of this process the load goes on at its rate: catching up in one burst would be another test.
+    // After a stall of this process the load goes on at its rate: catching up in one burst would be
+    // another test.
     issued = Math.max(issued, Math.floor(due - burstMax))
     for (; issued < due && inFlight < IN_FLIGHT_MAX; issued++) {
       inFlight++

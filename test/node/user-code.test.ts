@@ -1,4 +1,7 @@
-/** What belongs to the user runs in the node's process: functions, hooks, subscribers, consumers. Whatever they throw or return, the node goes on. */
+/**
+ * What belongs to the user runs in the node's process: functions, hooks, subscribers, consumers.
+ * Whatever they throw or return, the node goes on.
+ */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Client, connect, type Message } from '../../src/client-node.ts'
 import { createNode, type Node } from '../../src/node/index.ts'

@@ -1,4 +1,7 @@
-/** Consuming a queue with a client: each message is handled, acknowledged or given back, whatever happens to the function and the connection. */
+/**
+ * Consuming a queue with a client: each message is handled, acknowledged or given back, whatever
+ * happens to the function and the connection.
+ */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   type Client,
@@ -40,7 +43,10 @@ function queueOf(...payloads: readonly unknown[]) {
   return { name, queue }
 }
 
-/** Resolves when so many messages have been handed over, of which none has returned before `release`. */
+/**
+ * Resolves when so many messages have been handed over, of which none has returned before
+ * `release`.
+ */
 function held(count: number) {
   const all = Promise.withResolvers<void>()
   const gate = Promise.withResolvers<void>()

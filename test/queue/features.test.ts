@@ -1,4 +1,6 @@
-/** The same promises for queues in memory, in SQLite, and in PostgreSQL, where two nodes serve them. */
+/**
+ * The same promises for queues in memory, in SQLite, and in PostgreSQL, where two nodes serve them.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

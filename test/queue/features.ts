@@ -1,4 +1,7 @@
-/** What queues can do besides sending and receiving, wherever their messages are kept, and at whichever node a client asks. */
+/**
+ * What queues can do besides sending and receiving, wherever their messages are kept, and at
+ * whichever node a client asks.
+ */
 import { expect, it } from 'vitest'
 import type { Node } from '../../src/node/index.ts'
 

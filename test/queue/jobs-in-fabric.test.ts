@@ -1,4 +1,6 @@
-/** Jobs where nodes are cut off, have queues of one name, or run for a long time: in virtual time. */
+/**
+ * Jobs where nodes are cut off, have queues of one name, or run for a long time: in virtual time.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { JobNotFoundError, type NodeQueues, type SettingsInput } from '../../src/index.ts'
 import { createTestFabric } from '../../src/testing.ts'

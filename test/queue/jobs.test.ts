@@ -1,4 +1,7 @@
-/** Jobs in queues in memory and in SQLite, each asked at two nodes. features.test.ts asks the same of PostgreSQL. */
+/**
+ * Jobs in queues in memory and in SQLite, each asked at two nodes. features.test.ts asks the same
+ * of PostgreSQL.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** What `replaceKey` and `fairKey` promise, wherever the messages are kept, and at whichever node a program asks. */
+/**
+ * What `replaceKey` and `fairKey` promise, wherever the messages are kept, and at whichever node a
+ * program asks.
+ */
 import { expect, it } from 'vitest'
 import { JobRemovedError, type SendOptions } from '../../src/client-node.ts'
 import type { Node } from '../../src/node/index.ts'
@@ -12,7 +15,9 @@ export interface Received {
 
 let queues = 0
 
-/** A new queue that both nodes have: messages are sent at the first one, and received at the second. */
+/**
+ * A new queue that both nodes have: messages are sent at the first one, and received at the second.
+ */
 export async function queueAt([here, there]: readonly [Node, Node], config: object = {}) {
   const name = `keys-${++queues}`
   const ask = <T>(fun: string, more: object = {}, node = there) =>

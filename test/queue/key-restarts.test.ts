@@ -1,4 +1,6 @@
-/** Keys of messages in a SQLite file: most messages are on the disk only, and the node starts again. */
+/**
+ * Keys of messages in a SQLite file: most messages are on the disk only, and the node starts again.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

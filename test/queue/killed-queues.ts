@@ -1,4 +1,7 @@
-/** Queues in a directory, as a node has them, for processes that are killed and for who looks afterwards. */
+/**
+ * Queues in a directory, as a node has them, for processes that are killed and for who looks
+ * afterwards.
+ */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { TopicExchange } from '../../src/pubsub/index.ts'
 import type { SqliteOptions, Storage } from '../../src/storage/index.ts'

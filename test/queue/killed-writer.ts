@@ -1,9 +1,11 @@
 /**
- * A node's queues under load, until it is killed. Each line that it writes to a file says what a client was answered, or is about to ask.
+ * A node's queues under load, until it is killed. Each line that it writes to a file says what a
+ * client was answered, or is about to ask.
  *
  *     node killed-writer.ts DIRECTORY SYNCHRONOUS FILE FIRST
  *
- * Each message has a number of its own, the first one FIRST. It prints `started`, and `working` once some messages are acknowledged.
+ * Each message has a number of its own, the first one FIRST. It prints `started`, and `working`
+ * once some messages are acknowledged.
  */
 import { openSync, writeSync } from 'node:fs'
 import { openSqliteStorage, type SqliteOptions } from '../../src/storage/index.ts'

@@ -1,4 +1,7 @@
-/** Kills a node's queues at random moments, and holds what is there afterwards against what their clients had been answered. */
+/**
+ * Kills a node's queues at random moments, and holds what is there afterwards against what their
+ * clients had been answered.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'

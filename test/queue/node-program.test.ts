@@ -1,4 +1,7 @@
-/** A program that is a node sends, consumes and manages queues as a client does, without a connection. */
+/**
+ * A program that is a node sends, consumes and manages queues as a client does, without a
+ * connection.
+ */
 import { describe, expect, it } from 'vitest'
 import { ClientClosedError, createNode, type QueueManagement } from '../../src/index.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'

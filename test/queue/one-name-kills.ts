@@ -1,17 +1,20 @@
 /**
- * Three programs, each at a node of its own, create one queue at the same moment, send to it and consume from it, while their nodes are killed and
- * started again. Messages are sent again under their ids until they are accepted.
+ * Three programs, each at a node of its own, create one queue at the same moment, send to it and
+ * consume from it, while their nodes are killed and started again. Messages are sent again under
+ * their ids until they are accepted.
  *
  *     node test/queue/one-name-kills.ts [ROUNDS] [FABRICS]
  *
- * prints what became of the messages. A round is one queue, from its creation until it is empty. Several rounds begin at random moments in a fabric,
- * so that each kill meets queues at every stage. A round counts if a node was killed during it. After a wrong round its fabric ends, and its
- * directory stays.
+ * prints what became of the messages. A round is one queue, from its creation until it is empty.
+ * Several rounds begin at random moments in a fabric, so that each kill meets queues at every
+ * stage. A round counts if a node was killed during it. After a wrong round its fabric ends, and
+ * its directory stays.
  *
- * A message that comes again because no acknowledgement of it was confirmed is right, and counted. One that comes again after a confirmed
- * acknowledgement is wrong: the queue has either forgotten the acknowledgement, or accepted a repeated message twice. Each sending has its number in
- * the payload, which tells the two apart. An answer with messages may be late, so the second acknowledgement decides: the queue confirms it only if
- * it had the message again.
+ * A message that comes again because no acknowledgement of it was confirmed is right, and counted.
+ * One that comes again after a confirmed acknowledgement is wrong: the queue has either forgotten
+ * the acknowledgement, or accepted a repeated message twice. Each sending has its number in the
+ * payload, which tells the two apart. An answer with messages may be late, so the second
+ * acknowledgement decides: the queue confirms it only if it had the message again.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -49,7 +52,10 @@ const NODES = [0, 1, 2]
 const MESSAGES = 20
 /** Rounds that share their kills. */
 const ROUNDS_AT_ONCE = 5
-/** Within this time rounds that share their kills begin, and a node is killed, ms: while queues are made, merged and used. */
+/**
+ * Within this time rounds that share their kills begin, and a node is killed, ms: while queues are
+ * made, merged and used.
+ */
 const KILL_MS_MAX = 3_000
 /** For a round that has its kill to itself: a quiet machine needs no longer for all of it. */
 const ONLY_KILL_MS_MAX = 500
@@ -70,7 +76,10 @@ interface KillsOptions {
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Outside the ranges from which systems and nodes choose: it must still be free when a node comes back. */
+/**
+ * Outside the ranges from which systems and nodes choose: it must still be free when a node comes
+ * back.
+ */
 async function freePort(): Promise<number> {
   for (;;) {
     const port = 21_000 + Math.floor(Math.random() * 10_000)

@@ -101,7 +101,10 @@ describe('queues that arose while the network was cut', () => {
   })
 })
 
-/** Two nodes have queue `jobs` each, and a consumer of node 1 has a message: that queue leaves until it is acknowledged. */
+/**
+ * Two nodes have queue `jobs` each, and a consumer of node 1 has a message: that queue leaves until
+ * it is acknowledged.
+ */
 async function setUpMove() {
   const scene = await setUp(2)
   const { call, fabric, queues } = scene
@@ -226,7 +229,10 @@ describe('a queue whose node is away', () => {
 })
 
 describe('a queue that waits for the node of an older one', () => {
-  /** Node 1 has moved one of its messages to node 0 and waits for the acknowledgement of another one when node 0 is lost. */
+  /**
+   * Node 1 has moved one of its messages to node 0 and waits for the acknowledgement of another one
+   * when node 0 is lost.
+   */
   async function setUpHeld() {
     const made = await setUp()
     const { call, fabric, queues } = made

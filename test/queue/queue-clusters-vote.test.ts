@@ -1,4 +1,7 @@
-/** Messages for the queues of several clusters, in virtual time: three clusters that vote, and links that break. */
+/**
+ * Messages for the queues of several clusters, in virtual time: three clusters that vote, and links
+ * that break.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'
 import { createFederation } from '../fabric/clusters.ts'

@@ -115,8 +115,9 @@ export async function faultsOf(seed: number, steps = 120): Promise<string[]> {
 }
 
 /**
- * Two leaders change the members at the same time: one that is cut off with a member that joins, and one that others have just elected. Then the first is
- * elected again, by votes of those who know nothing of the second change (Ongaro, raft-dev, 2015).
+ * Two leaders change the members at the same time: one that is cut off with a member that joins,
+ * and one that others have just elected. Then the first is elected again, by votes of those who
+ * know nothing of the second change (Ongaro, raft-dev, 2015).
  */
 async function changeOnBothSides(group: SimulatedGroup): Promise<void> {
   const first = group.leader()

@@ -1,4 +1,7 @@
-/** Three members in processes of their own, with writers at each of them; the leader is killed, or stopped for a while, again and again. */
+/**
+ * Three members in processes of their own, with writers at each of them; the leader is killed, or
+ * stopped for a while, again and again.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -55,7 +58,10 @@ export async function killLeaders(kills: number): Promise<KillReport> {
     }
   }
 
-  /** The leader sleeps until the others have gone on without it, and is asked before it can know that. */
+  /**
+   * The leader sleeps until the others have gone on without it, and is asked before it can know
+   * that.
+   */
   async function stop(leader: string): Promise<number> {
     const { child } = fabric.nodes.get(leader) as ProcessNode
     const others = urls.filter((url) => url !== leader)

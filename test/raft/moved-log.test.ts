@@ -1,4 +1,7 @@
-/** A member whose log an earlier release has put into the database goes on with a journal, and that release can not go on without it. */
+/**
+ * A member whose log an earlier release has put into the database goes on with a journal, and that
+ * release can not go on without it.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

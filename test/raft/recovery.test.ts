@@ -1,4 +1,7 @@
-/** A group that has lost its majority for good, one that begins anew from a backup, and a member whose stored state is damaged. */
+/**
+ * A group that has lost its majority for good, one that begins anew from a backup, and a member
+ * whose stored state is damaged.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

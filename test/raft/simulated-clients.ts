@@ -1,4 +1,7 @@
-/** Programs that use a simulated group, ask again when they get no answer, and check what they were promised. */
+/**
+ * Programs that use a simulated group, ask again when they get no answer, and check what they were
+ * promised.
+ */
 import type {
   CoordinationAnswers,
   CoordinationRequest,
@@ -73,7 +76,8 @@ export class SimulatedClients {
         waitMs: LEASE_MS / 4,
       })
       if (answer !== undefined && answer.token > 0) this.#holds(name, holder, answer.token, sentMs)
-      // Just too late is worse than much too late: the log may not say yet that the lease has ended.
+      // Just too late is worse than much too late: the log may not say yet that the lease has
+      // ended.
       await this.#pause(
         random.next() < 0.4
           ? LEASE_MS * (1 + 0.1 * random.next())
@@ -85,7 +89,10 @@ export class SimulatedClients {
     if (random.next() < 0.7) await this.#ask({ ask: 'release', name, holder })
   }
 
-  /** One waits in silence until its lease ends, and asks again when the lock is released at that moment; another one waits behind it. */
+  /**
+   * One waits in silence until its lease ends, and asks again when the lock is released at that
+   * moment; another one waits behind it.
+   */
   async lockAtTheLastMoment(name: string): Promise<void> {
     const [first, late, next] = ['first', 'late', 'next'] as const
     const acquire = async (holder: string) => {
@@ -169,8 +176,8 @@ export class SimulatedClients {
   }
 
   /**
-   * The log is the order of all operations. It is the order in time too if none stands before one that had ended when it began; and each read has to find
-   * what the log says.
+   * The log is the order of all operations. It is the order in time too if none stands before one
+   * that had ended when it began; and each read has to find what the log says.
    */
   outOfOrder(): string[] {
     const faults: string[] = []

@@ -1,6 +1,7 @@
 /**
- * The disk of a simulated member: a call is done after a while, one after the other. A machine that loses its power loses the calls that were not done,
- * or the last of them: each is there as a whole, or not at all.
+ * The disk of a simulated member: a call is done after a while, one after the other. A machine that
+ * loses its power loses the calls that were not done, or the last of them: each is there as a
+ * whole, or not at all.
  */
 import type { Random, Timers } from '../../src/base/index.ts'
 import {

@@ -1,6 +1,7 @@
 /**
- * Members of a Raft group in virtual time, each with its disk and a clock that runs at a speed of its own. Messages are lost, late or repeated, members are
- * cut off, crash, and lose what was not on their disk. What members apply is compared all the time.
+ * Members of a Raft group in virtual time, each with its disk and a clock that runs at a speed of
+ * its own. Messages are lost, late or repeated, members are cut off, crash, and lose what was not
+ * on their disk. What members apply is compared all the time.
  */
 import {
   createSeededRandom,

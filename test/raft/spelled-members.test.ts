@@ -1,4 +1,7 @@
-/** Nodes that are named by another spelling of their URLs than the normal form, by which members of groups go. */
+/**
+ * Nodes that are named by another spelling of their URLs than the normal form, by which members of
+ * groups go.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** Nodes of the last release show who has acknowledged a problem, wherever that was done, and tell the nodes of this one. */
+/**
+ * Nodes of the last release show who has acknowledged a problem, wherever that was done, and tell
+ * the nodes of this one.
+ */
 import { afterAll, expect, it } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import type { Problem } from '../../src/wire/index.ts'

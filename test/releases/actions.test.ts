@@ -1,4 +1,7 @@
-/** Actions beside a node of an earlier release: it is drained as ever, and anything else is refused with the reason. */
+/**
+ * Actions beside a node of an earlier release: it is drained as ever, and anything else is refused
+ * with the reason.
+ */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { startMonitored } from '../support/monitored-node.ts'

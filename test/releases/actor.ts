@@ -1,4 +1,7 @@
-/** Nodes and clients of a release of our choice: each in a process of its own, or those of this release in the test's own. */
+/**
+ * Nodes and clients of a release of our choice: each in a process of its own, or those of this
+ * release in the test's own.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'

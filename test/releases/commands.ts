@@ -1,6 +1,7 @@
 /**
- * Runs commands of an earlier release one after another in one process, since most of what a short command costs is to load its modules. Its arguments are
- * the URL of the release's `cli/main.js` and a list of commands as JSON. After the output of each command comes a line with its exit code.
+ * Runs commands of an earlier release one after another in one process, since most of what a short
+ * command costs is to load its modules. Its arguments are the URL of the release's `cli/main.js`
+ * and a list of commands as JSON. After the output of each command comes a line with its exit code.
  */
 const [entry, list = '[]'] = process.argv.slice(2)
 const commands = (JSON.parse(list) as string[][]).entries()

@@ -1,4 +1,7 @@
-/** The program of docs/production.md on a release of our choice: a node with a function, which ends on SIGTERM. It reports when it knows its peers. */
+/**
+ * The program of docs/production.md on a release of our choice: a node with a function, which ends
+ * on SIGTERM. It reports when it knows its peers.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Package from '../../src/index.ts'
 

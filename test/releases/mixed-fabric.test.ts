@@ -1,6 +1,7 @@
 /**
- * A node of each earlier release and nodes of this checkout form one fabric and serve each other's clients. Each earlier release shares a cluster with this
- * one: in the first the old node joins the new one, in the others the new node joins the old one.
+ * A node of each earlier release and nodes of this checkout form one fabric and serve each other's
+ * clients. Each earlier release shares a cluster with this one: in the first the old node joins the
+ * new one, in the others the new node joins the old one.
  */
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'

@@ -1,7 +1,12 @@
-/** A program on whichever release it is given: it runs a node, a client or both, and does what a test asks. */
+/**
+ * A program on whichever release it is given: it runs a node, a client or both, and does what a
+ * test asks.
+ */
 import type * as Package from '../../src/index.ts'
 
-/** What a test asks: a method of the node, of its queues or of the client, or one of those below. */
+/**
+ * What a test asks: a method of the node, of its queues or of the client, or one of those below.
+ */
 export interface Request {
   readonly of: 'node' | 'queues' | 'client' | 'program'
   readonly method: string

@@ -1,4 +1,7 @@
-/** Programs, scripts and dashboards of each release find what they use: nothing that it offered has gone. */
+/**
+ * Programs, scripts and dashboards of each release find what they use: nothing that it offered has
+ * gone.
+ */
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -61,7 +64,10 @@ const present = {
   http: once(() => httpSurface(startActorHere())),
 }
 
-/** What a release offers never changes: its processes are asked once, and the answer stays beside the unpacked package. */
+/**
+ * What a release offers never changes: its processes are asked once, and the answer stays beside
+ * the unpacked package.
+ */
 async function kept(
   release: Release,
   name: string,
@@ -102,7 +108,10 @@ async function commandsOf(completion: Promise<Finished>): Promise<string[]> {
   return completed(stdout)
 }
 
-/** Names that a module exports, by its text: its own, and those of the modules beside it that it passes on as a whole. */
+/**
+ * Names that a module exports, by its text: its own, and those of the modules beside it that it
+ * passes on as a whole.
+ */
 function exportedNames(file: string): Set<string> {
   const text = readFileSync(file, 'utf8').replace(/\/\*[\s\S]*?\*\//g, '')
   const names = new Set<string>()
@@ -129,7 +138,10 @@ function exportedNames(file: string): Set<string> {
   return names
 }
 
-/** First cells of the tables of a page, each under its heading where that names a group: `[group] name`. */
+/**
+ * First cells of the tables of a page, each under its heading where that names a group: `[group]
+ * name`.
+ */
 function tableKeys(text: string): string[] {
   let group = ''
   return text.split('\n').flatMap((line) => {
@@ -139,7 +151,10 @@ function tableKeys(text: string): string[] {
   })
 }
 
-/** Commands, and options with their command, as a completion script lists them: `' client call') commands=''; options='--url --help' ;;`. */
+/**
+ * Commands, and options with their command, as a completion script lists them: `' client call')
+ * commands=''; options='--url --help' ;;`.
+ */
 function completed(script: string): string[] {
   return [...script.matchAll(/^ *'([^':]*)'\) commands='([^']*)'; options='([^']*)'/gm)].flatMap(
     ([, at = '', commands = '', options = '']) =>

@@ -30,9 +30,9 @@ export interface Release {
 }
 
 /**
- * Unpacks it below the dependencies of this checkout, so that no network is needed. It stays there for the next run: the
- * compile cache knows modules by their place, and without it each process of the old release takes half a second longer to
- * start.
+ * Unpacks it below the dependencies of this checkout, so that no network is needed. It stays there
+ * for the next run: the compile cache knows modules by their place, and without it each process of
+ * the old release takes half a second longer to start.
  */
 export function unpackRelease(version: string): Release {
   const file = path.join(import.meta.dirname, `mpreg-${version}.tgz`)

@@ -1,4 +1,7 @@
-/** Nodes of the last release name no callers and limit no tokens. Beside one, or with one on the way, nothing is allowed that was not. */
+/**
+ * Nodes of the last release name no callers and limit no tokens. Beside one, or with one on the
+ * way, nothing is allowed that was not.
+ */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'

@@ -16,7 +16,10 @@ export type Name = (typeof NAMES)[number]
 
 export interface Trio {
   readonly urls: readonly string[]
-  /** Ends the node as a service manager does, and starts the other release in its place. Resolves when the cluster has it back. */
+  /**
+   * Ends the node as a service manager does, and starts the other release in its place. Resolves
+   * when the cluster has it back.
+   */
   replace(name: Name, entry: string, settings?: SettingsInput): Promise<void>
   end(): Promise<void>
 }

@@ -1,4 +1,7 @@
-/** What a node reports of itself with its beat came with 0.2.0: nodes of 0.1.0 read the beat and skip the report. */
+/**
+ * What a node reports of itself with its beat came with 0.2.0: nodes of 0.1.0 read the beat and
+ * skip the report.
+ */
 import { describe, expect, it } from 'vitest'
 import {
   encodeSync,

@@ -1,6 +1,6 @@
 /**
- * docs/storage.md promises that this release opens what the last one has stored, and that the last one can open it again. So one node is replaced twice on the
- * same storage, and killed each time.
+ * docs/storage.md promises that this release opens what the last one has stored, and that the last
+ * one can open it again. So one node is replaced twice on the same storage, and killed each time.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -58,7 +58,8 @@ const sendWith = (client: Client, options: object, payload: unknown) =>
 /** All of that, as programs see it. */
 async function contents(client: Client) {
   const payloads = async (fun: string, queue: string) =>
-    // One that is delayed is only counted, at the end: after a restart, some releases do not list it.
+    // One that is delayed is only counted, at the end: after a restart, some releases do not list
+    // it.
     ((await client.call(fun, queue, 1_000)) as Queued)
       .map(({ payload }) => payload)
       .filter((payload) => payload !== 'later')

@@ -1,4 +1,7 @@
-/** A cluster is upgraded from the last release, and then once more, while programs call its functions and use a queue that survives restarts. */
+/**
+ * A cluster is upgraded from the last release, and then once more, while programs call its
+ * functions and use a queue that survives restarts.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

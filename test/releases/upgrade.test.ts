@@ -1,6 +1,6 @@
 /**
- * docs/production.md promises that a cluster is upgraded node by node while it is in use. Here one node of each earlier release is replaced;
- * upgrade.long.test.ts replaces all, with queues too.
+ * docs/production.md promises that a cluster is upgraded node by node while it is in use. Here one
+ * node of each earlier release is replaced; upgrade.long.test.ts replaces all, with queues too.
  */
 import { expect, it, vi } from 'vitest'
 import { RELEASES, unpackRelease } from './releases.ts'

@@ -1,4 +1,7 @@
-/** Small federations, for every run of the tests; clusters-apart.long.test.ts has hundreds of clusters. */
+/**
+ * Small federations, for every run of the tests; clusters-apart.long.test.ts has hundreds of
+ * clusters.
+ */
 import { describe, expect, it } from 'vitest'
 import { measureFederation } from './clusters-apart.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Many clusters of one node each, in virtual time: every cluster linked to others directly (a mesh), or by way of hubs. What it costs them to know
- * one another, and how soon they do.
+ * Many clusters of one node each, in virtual time: every cluster linked to others directly (a
+ * mesh), or by way of hubs. What it costs them to know one another, and how soon they do.
  */
 import { connectWith } from '../../src/client/index.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -74,7 +74,8 @@ export async function measureFederation(
       seed: 1,
       start: false,
       settings: (index) => settingsOf(shape, index, clusters),
-      // Frames for leaves are small, and those between hubs large: a size of their kind would say little.
+      // Frames for leaves are small, and those between hubs large: a size of their kind would say
+      // little.
       network: { exactBytes: shape === 'hubs' },
     },
   )

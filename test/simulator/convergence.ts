@@ -1,11 +1,17 @@
-/** How a fabric comes to agree, and what it costs to stay so: measured in virtual time, the same for the same seed. */
+/**
+ * How a fabric comes to agree, and what it costs to stay so: measured in virtual time, the same for
+ * the same seed.
+ */
 import { connectWith } from '../../src/client/index.ts'
 import { createFabric, type Fabric } from '../../src/sim/index.ts'
 
 /** Length of a gossip round, s. */
 const ROUND_SECONDS = 1
 const SEEDS = 3
-/** Links, probes and pace of a fabric that has just come together settle before rest is measured, ms. */
+/**
+ * Links, probes and pace of a fabric that has just come together settle before rest is measured,
+ * ms.
+ */
 const SETTLE_MS = 30_000
 const REST_MS = 60_000
 const LIMIT_MS = 120_000
@@ -17,7 +23,9 @@ export interface Convergence {
   readonly startRounds: number
   /** From a new function on one node until all know it. */
   readonly changeSeconds: number
-  /** How often a node received the changed entry, on average over the nodes that had to learn it. */
+  /**
+   * How often a node received the changed entry, on average over the nodes that had to learn it.
+   */
   readonly changeCopies: number
   /** How often a node received an entry while the fabric came together, on average. */
   readonly startCopies: number

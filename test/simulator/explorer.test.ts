@@ -1,4 +1,7 @@
-/** The explorer: the same seed gives the same run, invariants hold, what it does can be saved, and what fails is cut down. */
+/**
+ * The explorer: the same seed gives the same run, invariants hold, what it does can be saved, and
+ * what fails is cut down.
+ */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'

@@ -1,4 +1,7 @@
-/** How nodes find each other while the gossip interval is an hour: whatever waits for it would never come. */
+/**
+ * How nodes find each other while the gossip interval is an hour: whatever waits for it would never
+ * come.
+ */
 import { describe, expect, it } from 'vitest'
 import { connectWith } from '../../src/client/index.ts'
 import { createFabric, type Fabric, type FabricOptions, simUrl } from '../../src/sim/index.ts'

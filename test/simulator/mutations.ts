@@ -1,5 +1,6 @@
 /**
- * Bugs to plant: each is one edit of the sources, of the kind a hurried change makes. The explorer must find every one of them.
+ * Bugs to plant: each is one edit of the sources, of the kind a hurried change makes. The explorer
+ * must find every one of them.
  */
 export interface Mutation {
   readonly component: string
@@ -11,7 +12,10 @@ export interface Mutation {
   /** Must stand in the file exactly once. */
   readonly original: string
   readonly planted: string
-  /** The first seed that brings it to light, with six nodes. A change of the sources may move it: then later ones are tried. */
+  /**
+   * The first seed that brings it to light, with six nodes. A change of the sources may move it:
+   * then later ones are tried.
+   */
   readonly seed: number
 }
 

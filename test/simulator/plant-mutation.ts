@@ -1,4 +1,7 @@
-/** Preloaded: the sources are loaded with the bug in them that `PLANTED_MUTATION` holds. The file itself stays as it is. */
+/**
+ * Preloaded: the sources are loaded with the bug in them that `PLANTED_MUTATION` holds. The file
+ * itself stays as it is.
+ */
 import { registerHooks } from 'node:module'
 import type { Mutation } from './mutations.ts'
 

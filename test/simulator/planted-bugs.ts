@@ -1,6 +1,6 @@
 /**
- * The explorer is worth what it finds: with one bug planted in the sources, some seed must bring it to light. The seeds that did so find nothing
- * wrong in the sources as they are.
+ * The explorer is worth what it finds: with one bug planted in the sources, some seed must bring it
+ * to light. The seeds that did so find nothing wrong in the sources as they are.
  */
 
 import { spawnSync } from 'node:child_process'

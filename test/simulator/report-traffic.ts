@@ -1,4 +1,7 @@
-/** What it costs that nodes report of themselves: beats in a simulated fabric at rest, with the reports and without them. */
+/**
+ * What it costs that nodes report of themselves: beats in a simulated fabric at rest, with the
+ * reports and without them.
+ */
 import { reportIntervalMs } from '../../src/node/diagnosis/self-report.ts'
 import { packVitals, type SyncFrame } from '../../src/wire/index.ts'
 import { fabric, LEASE_SECONDS, type Member, mesh, seeded } from '../support/synced-catalogs.ts'
@@ -8,7 +11,10 @@ export interface ReportTraffic {
   readonly bytesPerSecond: number
   /** How often a node receives each beat. */
   readonly copies: number
-  /** Share of the reports that a node has at most half a minute after they were made, and three seconds for their way. */
+  /**
+   * Share of the reports that a node has at most half a minute after they were made, and three
+   * seconds for their way.
+   */
   readonly fresh: number
 }
 

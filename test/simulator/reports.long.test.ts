@@ -1,4 +1,7 @@
-/** What nodes report of themselves reaches all others in time, and costs little. The figures are in bench/README.md. */
+/**
+ * What nodes report of themselves reaches all others in time, and costs little. The figures are in
+ * bench/README.md.
+ */
 import { describe, expect, it } from 'vitest'
 import { measureReports } from './report-traffic.ts'
 

@@ -1,4 +1,7 @@
-/** Every file under test/simulator/scenarios has the output it claims. After a wanted change: `mpreg sim run test/simulator/scenarios/*.txt --update`. */
+/**
+ * Every file under test/simulator/scenarios has the output it claims. After a wanted change: `mpreg
+ * sim run test/simulator/scenarios/*.txt --update`.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'

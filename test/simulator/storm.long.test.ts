@@ -1,4 +1,7 @@
-/** A large fabric through a long storm. How long that takes is printed, and not judged: it depends on the machine. */
+/**
+ * A large fabric through a long storm. How long that takes is printed, and not judged: it depends
+ * on the machine.
+ */
 import { describe, expect, it } from 'vitest'
 import { connectWith } from '../../src/client/index.ts'
 import { explore } from '../../src/sim/index.ts'

@@ -3,8 +3,8 @@ import { connectWith } from '../../src/client/index.ts'
 import { explore } from '../../src/sim/index.ts'
 
 /**
- * A sample: sweep.long.test.ts tries thousands of seeds and larger fabrics. mutations.test.ts shows that such storms find a planted bug, and nothing in the
- * sources as they are.
+ * A sample: sweep.long.test.ts tries thousands of seeds and larger fabrics. mutations.test.ts shows
+ * that such storms find a planted bug, and nothing in the sources as they are.
  */
 it('the explorer finds nothing wrong with 6 nodes of 3 clusters in a storm', async () => {
   const { counters, violation } = await explore(

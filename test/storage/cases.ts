@@ -2,7 +2,10 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { NewMessage, Storage } from '../../src/storage/index.ts'
 
-/** Whatever a storage does with promises. One whose queues several nodes share promises other things of them. */
+/**
+ * Whatever a storage does with promises. One whose queues several nodes share promises other things
+ * of them.
+ */
 export type Tested = Pick<Storage, 'close' | 'keys' | 'logs'> & Partial<Pick<Storage, 'queues'>>
 
 export interface Subject {

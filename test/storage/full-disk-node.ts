@@ -1,6 +1,6 @@
 /**
- * Opens a storage on a disk that others have filled, and acknowledges what it holds.
- * Arguments: a folder on a disk of some megabytes of its own; whether the node before was `killed` or `stopped`.
+ * Opens a storage on a disk that others have filled, and acknowledges what it holds. Arguments: a
+ * folder on a disk of some megabytes of its own; whether the node before was `killed` or `stopped`.
  */
 import fs, { closeSync, openSync, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
@@ -12,7 +12,10 @@ import { openEngine } from '../../src/storage/sqlite/engine.ts'
 const MESSAGES = 300
 const [folder = '', end] = process.argv.slice(2)
 
-/** A node leaves more free than this disk has: here it does so from the moment on at which others take all. */
+/**
+ * A node leaves more free than this disk has: here it does so from the moment on at which others
+ * take all.
+ */
 const { statfsSync } = fs
 fs.statfsSync = ((path: string) => ({ ...statfsSync(path), bavail: 2 ** 30 })) as typeof statfsSync
 syncBuiltinESMExports()

@@ -1,4 +1,7 @@
-/** A node that starts on a full disk. The disk is one of its own, in memory, which ends with the process that fills it. */
+/**
+ * A node that starts on a full disk. The disk is one of its own, in memory, which ends with the
+ * process that fills it.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'

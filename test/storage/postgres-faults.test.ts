@@ -200,7 +200,10 @@ describe('a connection to PostgreSQL without encryption', () => {
   })
 })
 
-/** Passes bytes on, until it forgets the connections of that moment: both ends believe that they still have them. */
+/**
+ * Passes bytes on, until it forgets the connections of that moment: both ends believe that they
+ * still have them.
+ */
 async function createForgetfulProxy(target: number) {
   const pairs: [Socket, Socket][] = []
   const server = createServer((near) => {

@@ -121,7 +121,10 @@ export async function createPostgresServer({
   }
 }
 
-/** Of a new server, in the cache of the checkout and of each user: to copy it takes a tenth of the time in which `initdb` makes it. */
+/**
+ * Of a new server, in the cache of the checkout and of each user: to copy it takes a tenth of the
+ * time in which `initdb` makes it.
+ */
 const EMPTY_DATA = join(
   import.meta.dirname,
   `../../node_modules/.cache/postgres-${latest}-${process.geteuid?.()}`,

@@ -1,4 +1,7 @@
-/** Storage in PostgreSQL. Needs the server's programs (package `postgresql` of Debian); without them only CI fails. */
+/**
+ * Storage in PostgreSQL. Needs the server's programs (package `postgresql` of Debian); without them
+ * only CI fails.
+ */
 import { readFileSync } from 'node:fs'
 import { Pool } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'

@@ -1,6 +1,7 @@
 /**
- * A power cut is a copy of what had reached the disk. With `FULL` SQLite waits for its log before a transaction is answered, so that all answered
- * transactions are in it, and of what came after them any part; with `NORMAL` it waits for the log before checkpoints only.
+ * A power cut is a copy of what had reached the disk. With `FULL` SQLite waits for its log before a
+ * transaction is answered, so that all answered transactions are in it, and of what came after them
+ * any part; with `NORMAL` it waits for the log before checkpoints only.
  */
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** Pages of a database that a bad disk has changed: what can be read stays, and what is lost is named. */
+/**
+ * Pages of a database that a bad disk has changed: what can be read stays, and what is lost is
+ * named.
+ */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** Losses that SQLite takes for a normal state: a gap in the write-ahead log, and a file without bytes. */
+/**
+ * Losses that SQLite takes for a normal state: a gap in the write-ahead log, and a file without
+ * bytes.
+ */
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -5,8 +5,9 @@ const SURROGATES = 0x800
 const CHARACTERS = 0x110000 - SURROGATES
 
 /**
- * Any character of Unicode, as unit of `fc.string`. The unit `binary` of fast-check has the same ones, and begins with a table of all million of them,
- * which takes each process more than a second.
+ * Any character of Unicode, as unit of `fc.string`. The unit `binary` of fast-check has the same
+ * ones, and begins with a table of all million of them, which takes each process more than a
+ * second.
  */
 export const anyCharacter = fc
   .nat(CHARACTERS - 1)

@@ -1,4 +1,6 @@
-/** Seeded sequences of reads, to compare what caches make of them. Whoever misses stores the entry. */
+/**
+ * Seeded sequences of reads, to compare what caches make of them. Whoever misses stores the entry.
+ */
 import { createSeededRandom } from '../../src/base/index.ts'
 
 export interface CacheTrace {

@@ -1,4 +1,7 @@
-/** Entries for tests: valid, short to write, each of `ws://n1` in cluster `moss` unless it says otherwise. */
+/**
+ * Entries for tests: valid, short to write, each of `ws://n1` in cluster `moss` unless it says
+ * otherwise.
+ */
 import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
 import { createCatalog } from '../../src/fabric/catalog/catalog.ts'
 import type { Catalog, CatalogDeps, CatalogOptions } from '../../src/fabric/catalog/catalog-api.ts'

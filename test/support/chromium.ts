@@ -4,14 +4,18 @@ import { type Browser, chromium } from 'playwright-core'
 
 const executablePath = [
   process.env.CHROMIUM,
-  // The same engine without windows, tabs and toolbars, which cost processor time also where nobody sees them.
+  // The same engine without windows, tabs and toolbars, which cost processor time also where nobody
+  // sees them.
   '/usr/bin/chromium-headless-shell',
   '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',
 ].find((candidate) => candidate !== undefined && existsSync(candidate))
 
-/** On a developer's machine a missing browser is no reason to fail; where every change is checked it is. */
+/**
+ * On a developer's machine a missing browser is no reason to fail; where every change is checked it
+ * is.
+ */
 export const skipBrowser = executablePath === undefined && !process.env.CI
 if (skipBrowser)
   console.warn('NO BROWSER TESTS: Chromium was not found. Install it, or set CHROMIUM to its path.')

@@ -1,13 +1,17 @@
 /**
- * Runs `mpreg` commands in threads of the test's process. A thread has arguments, environment, output and exit code of its own, as a process
- * has, and keeps the modules that a process loads anew for each command: that is most of what a command costs.
+ * Runs `mpreg` commands in threads of the test's process. A thread has arguments, environment,
+ * output and exit code of its own, as a process has, and keeps the modules that a process loads
+ * anew for each command: that is most of what a command costs.
  */
 import { Worker } from 'node:worker_threads'
 import type { CommandEnd, CommandStart } from './command-worker.ts'
 
 /** More would load the modules more often, and compute no faster. */
 const THREADS = 2
-/** A command may wait for what one behind it does. When none has ended for so long, the next gets a thread of its own, ms. */
+/**
+ * A command may wait for what one behind it does. When none has ended for so long, the next gets a
+ * thread of its own, ms.
+ */
 const PATIENCE_MS = 2_000
 
 export interface Finished {

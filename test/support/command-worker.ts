@@ -1,4 +1,7 @@
-/** The thread of command-thread.ts: takes one command after another, and reports each when nothing of it is left to do. */
+/**
+ * The thread of command-thread.ts: takes one command after another, and reports each when nothing
+ * of it is left to do.
+ */
 import { enableCompileCache } from 'node:module'
 import { parentPort } from 'node:worker_threads'
 import '../../scripts/load-sources.mjs'

@@ -1,4 +1,7 @@
-/** What tests of this room have in common: a node `ws://self:1` of cluster `moss`, with a catalog that is a plain list. */
+/**
+ * What tests of this room have in common: a node `ws://self:1` of cluster `moss`, with a catalog
+ * that is a plain list.
+ */
 
 import {
   Access,

@@ -1,6 +1,7 @@
 /**
- * Answers as an agent of Consul does by its documentation: services with checks that expire, and questions that wait for a change
- * (https://developer.hashicorp.com/consul/api-docs/health, /agent/service, /agent/check, /features/blocking).
+ * Answers as an agent of Consul does by its documentation: services with checks that expire, and
+ * questions that wait for a change (https://developer.hashicorp.com/consul/api-docs/health,
+ * /agent/service, /agent/check, /features/blocking).
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

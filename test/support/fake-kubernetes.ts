@@ -1,6 +1,7 @@
 /**
- * Answers as the API of Kubernetes does by its documentation for EndpointSlices: lists in pages, watches with bookmarks, and 410 for a version it has
- * forgotten (https://kubernetes.io/docs/reference/using-api/api-concepts/).
+ * Answers as the API of Kubernetes does by its documentation for EndpointSlices: lists in pages,
+ * watches with bookmarks, and 410 for a version it has forgotten
+ * (https://kubernetes.io/docs/reference/using-api/api-concepts/).
  */
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -1,8 +1,10 @@
 /**
- * Judges recorded histories of registers: is there an order of all operations, each between its beginning and its end, in which every read returns what
- * was written last? (Wing and Gong, 1993, with the memory of Lowe, 2017.)
+ * Judges recorded histories of registers: is there an order of all operations, each between its
+ * beginning and its end, in which every read returns what was written last? (Wing and Gong, 1993,
+ * with the memory of Lowe, 2017.)
  *
- * A read that found nothing may stand anywhere: a cache may lose a value, but must not return an older one.
+ * A read that found nothing may stand anywhere: a cache may lose a value, but must not return an
+ * older one.
  */
 export interface RecordedOperation {
   readonly key: string

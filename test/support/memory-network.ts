@@ -1,8 +1,9 @@
 /**
  * In-process network for tests: same guarantees as the socket transports, without sockets.
  *
- * Two connections form a pair. Each receives what the other sends in a later turn, in order, through the Env's timers, so a virtual clock controls
- * it too. Size limits are enforced on both sides and the outbound buffer is bounded: bytes count as waiting until they are delivered.
+ * Two connections form a pair. Each receives what the other sends in a later turn, in order,
+ * through the Env's timers, so a virtual clock controls it too. Size limits are enforced on both
+ * sides and the outbound buffer is bounded: bytes count as waiting until they are delivered.
  */
 
 import type { Env } from '../../src/base/index.ts'
@@ -346,7 +347,10 @@ class MemoryConnection implements Connection {
     if (this.#state === 'open') this.#handlers?.malformed(error)
   }
 
-  /** Closes both sides in later turns. This one closes after the other has received everything that was sent before. */
+  /**
+   * Closes both sides in later turns. This one closes after the other has received everything that
+   * was sent before.
+   */
   #end(info: CloseInfo): void {
     this.#state = 'closing'
     const peer = this.#peer

@@ -1,8 +1,10 @@
 /**
- * A fabric inside one process: nodes register under their ids, are linked pairwise, and frames pass as objects. For tests.
+ * A fabric inside one process: nodes register under their ids, are linked pairwise, and frames pass
+ * as objects. For tests.
  *
  *     const bus = createMessageBus({ timers, latencyMs: () => 5 })
- *     const links = bus.join('ws://a:1', { extensions: ['sync/1'], connected, lost, frame: (from, frame) => ... })
+ *     const links = bus.join('ws://a:1', { extensions: ['sync/1'], connected, lost, frame: (from,
+ *       frame) => ... })
  *     bus.link('ws://a:1', 'ws://b:1')
  */
 import type { Timers } from '../../src/base/index.ts'
@@ -11,7 +13,10 @@ import type { OutboundObject } from '../../src/transport/index.ts'
 export interface BusMember {
   readonly clusterId?: string
   readonly extensions?: readonly string[]
-  /** Bytes of a frame the member accepts; larger ones do not leave the sender. Measured only if given, since it prints every frame. */
+  /**
+   * Bytes of a frame the member accepts; larger ones do not leave the sender. Measured only if
+   * given, since it prints every frame.
+   */
   readonly frameBytesMax?: number
   connected(peer: string): void
   lost(peer: string): void
@@ -32,7 +37,10 @@ export interface BusLinks {
 
 export interface BusOptions {
   readonly timers: Timers
-  /** Milliseconds a frame takes; frames of one link and direction keep their order as long as this does not fall. */
+  /**
+   * Milliseconds a frame takes; frames of one link and direction keep their order as long as this
+   * does not fall.
+   */
   readonly latencyMs: (from: string, to: string) => number
   /** True loses the frame on its way. */
   readonly isLost?: (from: string, to: string, frame: OutboundObject) => boolean

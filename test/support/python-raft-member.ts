@@ -1,6 +1,7 @@
 /**
- * A Raft member of the Python implementation, as recordings show it: what it answers, and what it sends as a leader. It does some things that a correct
- * member does not do; each of them is marked. Time is its caller's.
+ * A Raft member of the Python implementation, as recordings show it: what it answers, and what it
+ * sends as a leader. It does some things that a correct member does not do; each of them is marked.
+ * Time is its caller's.
  */
 type Json = Record<string, unknown>
 export type Rpc = 'request_vote' | 'append_entries' | 'install_snapshot'
@@ -95,7 +96,8 @@ export class PythonRaftMember {
       previous > this.log.length ||
       (previous > 0 && this.log[previous - 1]?.term !== payload.prev_log_term)
     ) {
-      // Where it is only short of entries, it reports the end of its log and the term there, and such a leader then skips what is missing.
+      // Where it is only short of entries, it reports the end of its log and the term there, and
+      // such a leader then skips what is missing.
       const index = Math.min(previous, this.log.length)
       return { ...answer, conflict_index: index, conflict_term: this.log[index - 1]?.term ?? -1 }
     }
@@ -119,7 +121,8 @@ export class PythonRaftMember {
     )
     this.#received = Buffer.alloc(0)
     this.installed++
-    // Its log is empty then, and places in it are taken for indexes: entries that follow the snapshot do not fit.
+    // Its log is empty then, and places in it are taken for indexes: entries that follow the
+    // snapshot do not fit.
     this.log = []
     this.#lastApplied = index as number
     this.commitIndex = index as number

@@ -1,4 +1,7 @@
-/** Clusters that are linked at random, and what must hold of their routes while links are cut and mended. */
+/**
+ * Clusters that are linked at random, and what must hold of their routes while links are cut and
+ * mended.
+ */
 import { describe, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'
 import { type SimulatedClusters, simulateClusters } from './simulated-clusters.ts'

@@ -1,4 +1,6 @@
-/** Places where nodes are listed, real ones where this machine has them, all with the same handles. */
+/**
+ * Places where nodes are listed, real ones where this machine has them, all with the same handles.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer as createHttpServer } from 'node:http'
@@ -92,7 +94,10 @@ export async function httpRegistry(): Promise<Registry> {
 /** Debian has servers where only administrators look for programs. */
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`
 
-/** Whether tests with a registry are skipped: where its server is not installed; never in CI, which installs it. */
+/**
+ * Whether tests with a registry are skipped: where its server is not installed; never in CI, which
+ * installs it.
+ */
 export function isSkipped(open: (more?: never) => Promise<Registry>): boolean {
   const command = open === dnsRegistry ? 'dnsmasq' : open === etcdRegistry ? 'etcd' : undefined
   if (command === undefined || process.env.CI !== undefined) return false

@@ -1,4 +1,7 @@
-/** Runs the `mpreg` command as a user does, and waits for what it prints rather than for time to pass. */
+/**
+ * Runs the `mpreg` command as a user does, and waits for what it prints rather than for time to
+ * pass.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { type Finished, runInThread } from './command-thread.ts'
@@ -94,7 +97,10 @@ export function startCommand(
   }
 }
 
-/** Runs a command to its end. In a thread of this process, which is cheap: `mpregProcess` is for commands that depend on being one. */
+/**
+ * Runs a command to its end. In a thread of this process, which is cheap: `mpregProcess` is for
+ * commands that depend on being one.
+ */
 export function mpreg(
   args: readonly string[],
   env: Record<string, string> = {},

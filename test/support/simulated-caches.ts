@@ -1,6 +1,7 @@
 /**
- * The caches of one cluster in virtual time: real ones, whose messages take a moment, get lost, or meet a cut. The simulator (src/sim) runs whole nodes
- * instead: its connections lose no single message, and hundreds of seeds would take minutes.
+ * The caches of one cluster in virtual time: real ones, whose messages take a moment, get lost, or
+ * meet a cut. The simulator (src/sim) runs whole nodes instead: its connections lose no single
+ * message, and hundreds of seeds would take minutes.
  */
 import {
   createSeededRandom,
@@ -42,7 +43,10 @@ export interface SimulatedCachesOptions {
   /** Part of the messages that vanish, 0 to 1. */
   readonly loss?: number
   readonly bytesMax?: number
-  /** Which nodes decide about keys, for each node; default: all. Only where there are none, nodes without others replace values in place. */
+  /**
+   * Which nodes decide about keys, for each node; default: all. Only where there are none, nodes
+   * without others replace values in place.
+   */
   readonly members?: (index: number) => readonly string[]
   /** A planted bug: homes believe whatever copy they have. */
   readonly homesBelieveAll?: boolean

@@ -1,4 +1,7 @@
-/** Clusters of nodes in virtual time, for tests: real route control on each node, messages that take a millisecond, links to cut. */
+/**
+ * Clusters of nodes in virtual time, for tests: real route control on each node, messages that take
+ * a millisecond, links to cut.
+ */
 import { createSeededRandom, silentLog, type VirtualTime } from '../../src/base/index.ts'
 import { type Neighbor, UNKNOWN_LINK } from '../../src/fabric/routing/neighbor.ts'
 import type { RouteMessage } from '../../src/fabric/routing/path-vector/ports.ts'
@@ -29,7 +32,10 @@ export interface SimulatedClusters {
   link(a: string, b: string, latencyMs?: number): void
   cut(a: string, b: string): void
   node(nodeId: string): SimulatedNode
-  /** The path on which a message would travel now, node by node; what follows `!` is why it ends early. */
+  /**
+   * The path on which a message would travel now, node by node; what follows `!` is why it ends
+   * early.
+   */
   travel(from: string, destination: string): string[]
 }
 

@@ -1,4 +1,7 @@
-/** A way to a port of this machine that takes its time: what passes is held back, and arrives complete and in order. */
+/**
+ * A way to a port of this machine that takes its time: what passes is held back, and arrives
+ * complete and in order.
+ */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
 export interface SlowProxy extends AsyncDisposable {

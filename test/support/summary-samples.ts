@@ -1,4 +1,7 @@
-/** Entries and summaries for tests: valid, short to write, of `ws://n1` in cluster `moss` unless they say otherwise. */
+/**
+ * Entries and summaries for tests: valid, short to write, of `ws://n1` in cluster `moss` unless
+ * they say otherwise.
+ */
 import type { FunctionEntry, Message, NodeEntry, ServiceSummary } from '../../src/wire/index.ts'
 import { entry, functionEntry } from './discovery-world.ts'
 

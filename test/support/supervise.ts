@@ -1,4 +1,7 @@
-/** Runs a node as systemd does with `Restart=on-failure`: one that ended with a failure is started again. */
+/**
+ * Runs a node as systemd does with `Restart=on-failure`: one that ended with a failure is started
+ * again.
+ */
 import { type Running, startMpreg } from './run-mpreg.ts'
 
 export interface Supervised {

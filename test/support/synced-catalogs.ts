@@ -1,4 +1,7 @@
-/** Nodes that keep their catalogs in step, in virtual time: real catalogs and real sync on simulated links. */
+/**
+ * Nodes that keep their catalogs in step, in virtual time: real catalogs and real sync on simulated
+ * links.
+ */
 import { describe, expect, it } from 'vitest'
 import {
   createSeededRandom,
@@ -147,7 +150,10 @@ export function knows(member: Member, name: string): boolean {
   return member.catalog.functionsNamed(name).length > 0
 }
 
-/** Links every node to all others, or in a larger fabric to `degree` at random and the next in a ring. */
+/**
+ * Links every node to all others, or in a larger fabric to `degree` at random and the next in a
+ * ring.
+ */
 export function mesh(net: Fabric, degree = Number.POSITIVE_INFINITY): void {
   const random = seeded('mesh', () => 0)
   const ids = net.members.map(({ id }) => id)

@@ -12,7 +12,10 @@ const ORDER = {
   isResumed: false,
 }
 
-/** @param api that they work on. @returns finds one by its name */
+/**
+ * @param api that they work on.
+ * @returns finds one by its name
+ */
 export function triedActions(actions: readonly ActionDefinition[], api: unknown) {
   return (name: string) => {
     const action = actions.find((one) => one.name === name)

@@ -1,4 +1,7 @@
-/** `every-part.ts DIRECTORY`: uses each part of the package once, and prints the results as JSON. old-node.long.test.ts runs it with the package. */
+/**
+ * `every-part.ts DIRECTORY`: uses each part of the package once, and prints the results as JSON.
+ * old-node.long.test.ts runs it with the package.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

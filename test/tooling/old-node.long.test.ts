@@ -1,4 +1,7 @@
-/** The package on the oldest Node.js that it supports, and on older ones. These come from the registry, like the package's dependencies. */
+/**
+ * The package on the oldest Node.js that it supports, and on older ones. These come from the
+ * registry, like the package's dependencies.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** The files of `ops/` that run nodes: what they set exists, and nobody kills a node before it has left service. */
+/**
+ * The files of `ops/` that run nodes: what they set exists, and nobody kills a node before it has
+ * left service.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'

@@ -53,7 +53,10 @@ const oldNode = (process.env.PATH ?? '')
       /^v(?:18|20)\./.test(spawnSync(file, ['--version'], { encoding: 'utf8' }).stdout),
   )
 
-/** What several entries export, an error that one entry throws and another one names, and the page that a node serves. */
+/**
+ * What several entries export, an error that one entry throws and another one names, and the page
+ * that a node serves.
+ */
 const entries = `
 import * as main from 'mpreg'
 import * as client from 'mpreg/client'

@@ -35,7 +35,10 @@ const PACKED_FROM = [
 ]
 const PAGES = ['README.md', 'LICENSE', 'CHANGELOG.md']
 
-/** Packs a copy, since packing replaces the `dist` that other tests may be using. Dependencies are those of the checkout: no network is needed. */
+/**
+ * Packs a copy, since packing replaces the `dist` that other tests may be using. Dependencies are
+ * those of the checkout: no network is needed.
+ */
 export function packCheckout(): PackedProject {
   const base = mkdtempSync(path.join(tmpdir(), 'mpreg-packed-'))
   const checkout = path.join(base, 'checkout')
@@ -57,7 +60,8 @@ export function packCheckout(): PackedProject {
   const [name] = /mpreg-[^"]+\.tgz/.exec(packed) ?? ['']
   const tarball = path.join(base, name)
 
-  // Node.js looks for the package in the project, and for what the package needs one folder further up.
+  // Node.js looks for the package in the project, and for what the package needs one folder further
+  // up.
   symlinkSync(dependencies, path.join(base, 'node_modules'), 'junction')
   const folder = path.join(base, 'project')
   const installed = path.join(folder, 'node_modules', 'mpreg')
@@ -67,7 +71,10 @@ export function packCheckout(): PackedProject {
   return { checkout, folder, tarball, remove: () => rmSync(base, { recursive: true, force: true }) }
 }
 
-/** Has a build write its files without looking for mistakes: `npm test` finds those of these very sources in its first step. */
+/**
+ * Has a build write its files without looking for mistakes: `npm test` finds those of these very
+ * sources in its first step.
+ */
 function skipTypeCheck(file: string): void {
   const config = JSON.parse(readFileSync(file, 'utf8')) as { compilerOptions: object }
   writeFileSync(

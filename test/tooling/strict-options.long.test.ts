@@ -1,4 +1,7 @@
-/** With the tsconfig.json that `tsc --init` writes, a program can pass `undefined` for an option: `authToken: process.env.TOKEN`. */
+/**
+ * With the tsconfig.json that `tsc --init` writes, a program can pass `undefined` for an option:
+ * `authToken: process.env.TOKEN`.
+ */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** Finds, with the compiler, each option of nodes, clients and test fabrics that refuses `undefined`. strict-options.long.test.ts compiles this as a user would. */
+/**
+ * Finds, with the compiler, each option of nodes, clients and test fabrics that refuses
+ * `undefined`. strict-options.long.test.ts compiles this as a user would.
+ */
 import type * as main from '../../src/index.ts'
 import type * as testing from '../../src/testing.ts'
 

@@ -1,4 +1,7 @@
-/** A system is known by what it declares: besides its own files, only those know it that docs/architecture.md lists under "Adding a system". */
+/**
+ * A system is known by what it declares: besides its own files, only those know it that
+ * docs/architecture.md lists under "Adding a system".
+ */
 import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -33,7 +36,10 @@ const texts = new Map(
   ]),
 )
 
-/** Files that import one of a system's own, or name one of its functions, settings or kinds of messages. Clients speak to all systems. */
+/**
+ * Files that import one of a system's own, or name one of its functions, settings or kinds of
+ * messages. Clients speak to all systems.
+ */
 function filesThatKnow(name: string): string[] {
   const own = new RegExp(`^src/(?:systems/${name}/|wire/${name}[-.]|cli/(?:demos/)?${name}\\.ts)`)
   const { functions = {}, settings } = definitions.find((each) => each.name === name) ?? {}

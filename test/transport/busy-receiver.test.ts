@@ -1,4 +1,7 @@
-/** Connections whose messages take the receiver long: it handles them in turns, and the rest of what was read waits. */
+/**
+ * Connections whose messages take the receiver long: it handles them in turns, and the rest of what
+ * was read waits.
+ */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -16,7 +19,10 @@ const network = createSocketNetwork({ env })
 let listener: Listener
 afterEach(() => listener.close())
 
-/** @returns a connection to a receiver that works on each message for so long, and the messages once that connection has ended */
+/**
+ * @returns a connection to a receiver that works on each message for so long, and the messages once
+ *   that connection has ended
+ */
 async function startReceiver(
   busyMs: number,
   options: Partial<ListenOptions>,

@@ -1,4 +1,7 @@
-/** One of two processes that want ports at the same time: node port-allocator-child.ts DIRECTORY COUNT. */
+/**
+ * One of two processes that want ports at the same time: node port-allocator-child.ts DIRECTORY
+ * COUNT.
+ */
 
 import { createPortAllocator } from '../../src/transport/toolkit/port-allocator.ts'
 

@@ -78,7 +78,8 @@ describe('port allocator', () => {
   it('a bound port is skipped, and leaves no lock', async () => {
     const first = await open().allocate('research')
     allocator?.release(first)
-    // Any port of the category will do that nobody on this machine has taken meanwhile; no server of a test uses this one.
+    // Any port of the category will do that nobody on this machine has taken meanwhile; no server
+    // of a test uses this one.
     const taken = await listenFrom(first + 1)
     const next = await allocator?.allocate('research', taken.port)
     expect(next).not.toBe(taken.port)
@@ -239,7 +240,9 @@ describe('port allocator where locks are in the way', () => {
   })
 })
 
-/** A user of the machine who is neither root nor the owner of anything in the temporary directory. */
+/**
+ * A user of the machine who is neither root nor the owner of anything in the temporary directory.
+ */
 const OTHER_USER = { uid: 65_534, gid: 65_534 }
 
 describe.skipIf(process.geteuid?.() !== 0)(

@@ -1,4 +1,7 @@
-/** A plain socket that shows exactly what a transport puts on the wire, and says exactly what a test wants. */
+/**
+ * A plain socket that shows exactly what a transport puts on the wire, and says exactly what a test
+ * wants.
+ */
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
 

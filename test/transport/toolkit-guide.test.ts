@@ -1,4 +1,7 @@
-/** The transport in docs/protocol.md: its samples run as they stand there, and print what the page says. That they compile is shown with the packed package. */
+/**
+ * The transport in docs/protocol.md: its samples run as they stand there, and print what the page
+ * says. That they compile is shown with the packed package.
+ */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -183,7 +183,8 @@ describe('WebSocket on the wire', () => {
     const accepted = await first
     const before = network.snapshot().keepAliveTimeouts
     let pings = 0
-    // The dialer's library answers by itself; count the answers' way back through explicit pings in between.
+    // The dialer's library answers by itself; count the answers' way back through explicit pings in
+    // between.
     while (pings < 20) {
       await accepted.connection.ping()
       pings++
@@ -309,7 +310,10 @@ describe('WebSocket on the wire', () => {
 describe('a client that sends without a pause', () => {
   afterEach(() => listener.close())
 
-  /** Another client sends as soon as the first message is there. @returns how many are handled before that of the other one */
+  /**
+   * Another client sends as soon as the first message is there.
+   * @returns how many are handled before that of the other one
+   */
   async function handledBeforeAnother(
     messages: number,
     text: string,

@@ -1,4 +1,7 @@
-/** A node on the port of a web server: clients connect there, and everything else on that port works as before. */
+/**
+ * A node on the port of a web server: clients connect there, and everything else on that port works
+ * as before.
+ */
 import { once } from 'node:events'
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http'
 import { createServer as createHttpsServer, request as httpsRequest } from 'node:https'

@@ -1,4 +1,7 @@
-/** The management API below a path of a web server. dashboard.long.test.ts opens its page in a browser. */
+/**
+ * The management API below a path of a web server. dashboard.long.test.ts opens its page in a
+ * browser.
+ */
 import { describe, expect, it } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { listen, pagesServer, post, startNode } from './web-world.ts'

@@ -1,4 +1,7 @@
-/** The programs of docs/web-server.md run against the packed package, answer as it says, and end on a signal. The one for NestJS is compiled. */
+/**
+ * The programs of docs/web-server.md run against the packed package, answer as it says, and end on
+ * a signal. The one for NestJS is compiled.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -22,7 +25,10 @@ beforeAll(() => {
 })
 afterAll(() => project.remove())
 
-/** Compiles and starts the sample that imports a module. @param more source to append */
+/**
+ * Compiles and starts the sample that imports a module.
+ * @param more source to append
+ */
 async function startSample(imported: string, more = '') {
   const [port] = await freePorts(1)
   const source = samples.find((text) => text.includes(`from '${imported}'`)) ?? ''

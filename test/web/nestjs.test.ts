@@ -1,4 +1,7 @@
-/** `mpreg/nestjs`, with its decorators applied as functions. nestjs.long.test.ts compiles a program that has them as syntax. */
+/**
+ * `mpreg/nestjs`, with its decorators applied as functions. nestjs.long.test.ts compiles a program
+ * that has them as syntax.
+ */
 import { Injectable, Module, type ModuleMetadata, Scope } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { describe, expect, it, onTestFinished } from 'vitest'

@@ -1,4 +1,7 @@
-/** `stopOnSignals` in a real process. stop-on-signals.long.test.ts has the cases in which something goes wrong. */
+/**
+ * `stopOnSignals` in a real process. stop-on-signals.long.test.ts has the cases in which something
+ * goes wrong.
+ */
 import { describe, expect, it } from 'vitest'
 import { STEPS_IN_ORDER, stopDuringWork } from './stopping-program.ts'
 import { createQuietNode } from './web-world.ts'

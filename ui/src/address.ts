@@ -1,6 +1,7 @@
 /**
- * Where we are. Whatever is looked at stands in the address (page, filters, order, time range), so that a view can be sent to somebody, and the
- * browser's back and forward restore it, the scroll position included.
+ * Where we are. Whatever is looked at stands in the address (page, filters, order, time range), so
+ * that a view can be sent to somebody, and the browser's back and forward restore it, the scroll
+ * position included.
  */
 import { signal } from '@preact/signals'
 import { PREFIX } from './prefix.ts'
@@ -21,7 +22,10 @@ const REST_MS = 150
 
 export const place = signal<Place>(placeOf(location))
 
-/** @param path below `/ui`; null is the present page with its parameters. @param change of parameters; null removes one */
+/**
+ * @param path below `/ui`; null is the present page with its parameters.
+ * @param change of parameters; null removes one
+ */
 export function link(
   path: string | null,
   change: Readonly<Record<string, string | null>> = {},

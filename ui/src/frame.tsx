@@ -1,4 +1,7 @@
-/** What stands around every page: the pages with the number of problems behind each, search, time range, and whether all this is live. */
+/**
+ * What stands around every page: the pages with the number of problems behind each, search, time
+ * range, and whether all this is live.
+ */
 
 import { computed, signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
@@ -70,7 +73,10 @@ function systemEntries(): readonly Entry[] {
   ]
 }
 
-/** Of the window. Names of things stay as they are: `Shop.price` is another function than `shop.price`. */
+/**
+ * Of the window. Names of things stay as they are: `Shop.price` is another function than
+ * `shop.price`.
+ */
 function titleOf([kind = '', ...rest]: readonly string[]): string {
   const thing = rest.at(-1)
   if (thing !== undefined && kind === 'problems') return 'Problem'

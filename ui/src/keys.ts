@@ -1,4 +1,7 @@
-/** Keys: one letter goes to a page, `j` and `k` move through a list. A switch in the settings turns single keys off. */
+/**
+ * Keys: one letter goes to a page, `j` and `k` move through a list. A switch in the settings turns
+ * single keys off.
+ */
 import { go, link, parameter } from './address.ts'
 import { togglePause } from './data/live.ts'
 import { ENTRIES } from './frame.tsx'
@@ -64,7 +67,9 @@ function actionOf(key: string, target: EventTarget | null): (() => void) | undef
   }
 }
 
-/** To the next row of the list on this page. Enter follows it, since the link in it has the focus. */
+/**
+ * To the next row of the list on this page. Enter follows it, since the link in it has the focus.
+ */
 function move(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLAnchorElement>('main .go a:first-of-type')].filter(
     (row) => row.closest('.go')?.querySelector('a') === row,

@@ -1,4 +1,7 @@
-/** The dashboard of MPREG: what is wrong with the fabric, since when, why, and what to do. Start at data/fabric.ts for what it knows. */
+/**
+ * The dashboard of MPREG: what is wrong with the fabric, since when, why, and what to do. Start at
+ * data/fabric.ts for what it knows.
+ */
 import { render } from 'preact'
 import { followLinks } from './address.ts'
 import { start } from './data/live.ts'

@@ -46,11 +46,15 @@ export function rangeTitle(): string {
   return `${clock(since, now.peek())} to ${until === undefined ? 'now' : clock(until, now.peek())}`
 }
 
-/** Members of a question about a range: a moving one is asked by its length, so that the question stays the same. */
+/**
+ * Members of a question about a range: a moving one is asked by its length, so that the question
+ * stays the same.
+ */
 export function rangeQuery(): Readonly<Record<string, number | undefined>> {
   const { name, since, until } = range()
   if (name === undefined) return { from: since, to: until }
-  // Of a node that has just started, minutes are shown in detail rather than hours in which nothing is known.
+  // Of a node that has just started, minutes are shown in detail rather than hours in which nothing
+  // is known.
   const age = now.peek() - (health.peek()?.known_since ?? 0)
   const lengths = Object.values(RANGES).map(([, seconds]) => seconds)
   return {

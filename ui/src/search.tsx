@@ -1,4 +1,7 @@
-/** Finds whatever has a name: nodes, clusters, problems, functions, and the rows of each table that a system declares. What is in trouble stands first. */
+/**
+ * Finds whatever has a name: nodes, clusters, problems, functions, and the rows of each table that
+ * a system declares. What is in trouble stands first.
+ */
 import { signal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { Subject, SystemRow, SystemTable } from '../../src/wire/monitoring/management.ts'
@@ -75,7 +78,10 @@ function found(kind: Subject['kind'], id: string, about: string, name = id): Fou
   return { kind, name, about, href: () => pageOf(kind, id) }
 }
 
-/** Each answer is shown as soon as it comes: some nodes take long. What can not be read is not found. */
+/**
+ * Each answer is shown as soon as it comes: some nodes take long. What can not be read is not
+ * found.
+ */
 async function read<T extends 'functions' | 'queues' | 'topics'>(
   type: T,
   hitsIn: (answer: ManagementAnswer<`/catalog?type=${T}`>) => readonly Found[],

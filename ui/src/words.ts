@@ -1,4 +1,7 @@
-/** How numbers, times and names are written. Null is "not known" and reads `–`; zero is `0`, and what rounds to it is not. */
+/**
+ * How numbers, times and names are written. Null is "not known" and reads `–`; zero is `0`, and
+ * what rounds to it is not.
+ */
 
 const NONE = '–'
 const SEPARATED = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 })
@@ -64,12 +67,18 @@ export function capitalized(text: string): string {
 
 const COLLATOR = new Intl.Collator('en', { numeric: true })
 
-/** For sorting: `web-2` comes before `web-10`. (`localeCompare` with options makes a collator of its own for each pair.) */
+/**
+ * For sorting: `web-2` comes before `web-10`. (`localeCompare` with options makes a collator of its
+ * own for each pair.)
+ */
 export function compareNames(a: string, b: string): number {
   return COLLATOR.compare(a, b)
 }
 
-/** `02:41`, `02:41:13`, `Wed 21:12`, `3 Jan 21:12`: the day only where it is not today. @param at Unix seconds */
+/**
+ * `02:41`, `02:41:13`, `Wed 21:12`, `3 Jan 21:12`: the day only where it is not today.
+ * @param at Unix seconds
+ */
 export function clock(at: Known, now: number, withSeconds = false): string {
   if (at === null || at === undefined) return NONE
   const date = new Date(at * 1000)
@@ -92,7 +101,10 @@ export function duration(seconds: Known): string {
   return `${days} d${hours % 24 > 0 ? ` ${hours % 24} h` : ''}`
 }
 
-/** What can stand beside a name without being a part of it: `us` is a word in `of us.`, and none in `cluster`, `us-pay-1` or `us/payments`. */
+/**
+ * What can stand beside a name without being a part of it: `us` is a word in `of us.`, and none in
+ * `cluster`, `us-pay-1` or `us/payments`.
+ */
 const NAME_GOES_ON = {
   before: /[\p{L}\p{N}_./@-]$/u,
   after: /^(?:[\p{L}\p{N}_/@-]|[.:][\p{L}\p{N}])/u,

@@ -1,13 +1,17 @@
 /**
  * The connected parts of an undirected graph, and its articulation points.
  *
- * Tarjan's depth-first search (Hopcroft, Tarjan: "Efficient algorithms for graph manipulation", 1973), O(nodes + edges).
+ * Tarjan's depth-first search (Hopcroft, Tarjan: "Efficient algorithms for graph manipulation",
+ * 1973), O(nodes + edges).
  */
 
 /** By number of a node: the numbers of its neighbours, each once and never its own. */
 export type AdjacencyLists = readonly (readonly number[])[]
 
-/** Numbers the nodes in the order given. Pairs with an unknown end, pairs of a node with itself and repetitions are left out. */
+/**
+ * Numbers the nodes in the order given. Pairs with an unknown end, pairs of a node with itself and
+ * repetitions are left out.
+ */
 export function adjacencyLists(
   ids: readonly string[],
   pairs: Iterable<readonly [string, string]>,
@@ -27,8 +31,8 @@ export function adjacencyLists(
 }
 
 /**
- * How many parts the graph has, and its articulation points: the nodes without which a part would fall apart. Iterative, so that a long chain
- * of nodes does not exhaust the stack.
+ * How many parts the graph has, and its articulation points: the nodes without which a part would
+ * fall apart. Iterative, so that a long chain of nodes does not exhaust the stack.
  */
 export function articulation(neighbors: AdjacencyLists): {
   readonly components: number

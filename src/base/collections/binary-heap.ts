@@ -1,8 +1,8 @@
 /**
  * A binary heap in an array: the element that comes before all others is at index 0.
  *
- * The order is a parameter of each call, and must be the same for all calls on an array. The order of removal
- * is repeatable only if no two elements are equal in it.
+ * The order is a parameter of each call, and must be the same for all calls on an array. The order
+ * of removal is repeatable only if no two elements are equal in it.
  */
 
 export type Before<T> = (a: T, b: T) => boolean

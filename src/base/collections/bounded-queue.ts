@@ -1,8 +1,9 @@
 /**
- * A first-in, first-out queue with a fixed capacity: when it is full, the oldest item makes room for the new one.
+ * A first-in, first-out queue with a fixed capacity: when it is full, the oldest item makes room
+ * for the new one.
  *
- * A ring buffer: pushing and shifting cost a few nanoseconds whatever the length. Memory grows with use up to the capacity, in powers of two, and
- * is released by `clear`.
+ * A ring buffer: pushing and shifting cost a few nanoseconds whatever the length. Memory grows with
+ * use up to the capacity, in powers of two, and is released by `clear`.
  */
 
 const INITIAL_SLOTS = 16
@@ -16,7 +17,10 @@ export class BoundedQueue<T> {
   #head = 0
   #length = 0
 
-  /** @param capacity at least 1. @param onDrop called with each item that had to make room */
+  /**
+   * @param capacity at least 1.
+   * @param onDrop called with each item that had to make room
+   */
   constructor(capacity: number, onDrop?: (item: T) => void) {
     if (!(capacity >= 1)) throw new RangeError(`Capacity must be at least 1, got ${capacity}`)
     this.capacity = Math.floor(capacity)
@@ -31,7 +35,8 @@ export class BoundedQueue<T> {
     if (this.#length < this.capacity) return this.#append(item)
     const oldest = this.shift() as T
     this.dropped++
-    // The item is added before the callback runs, since the callback may look at the queue, or push.
+    // The item is added before the callback runs, since the callback may look at the queue, or
+    // push.
     this.#append(item)
     this.#onDrop?.(oldest)
   }

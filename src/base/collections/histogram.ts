@@ -1,15 +1,22 @@
 /**
- * A histogram of non-negative numbers with logarithmic buckets: quantiles of anything from nanoseconds to terabytes, within 1.6 %.
+ * A histogram of non-negative numbers with logarithmic buckets: quantiles of anything from
+ * nanoseconds to terabytes, within 1.6 %.
  *
- * Each power of two is cut into 32 equal buckets, as HdrHistogram does. The bucket's number is read straight from the bits of the double
- * (exponent and the top five bits of the fraction), so recording is a shift and an increment: a few nanoseconds, no logarithm. Storage
- * grows with the range of values actually seen, 256 bytes for each power of two.
+ * Each power of two is cut into 32 equal buckets, as HdrHistogram does. The bucket's number is read
+ * straight from the bits of the double (exponent and the top five bits of the fraction), so
+ * recording is a shift and an increment: a few nanoseconds, no logarithm. Storage grows with the
+ * range of values actually seen, 256 bytes for each power of two.
  */
 
-/** Buckets for each power of two. Half a bucket relative to its lower edge is 1/64: the error bound. */
+/**
+ * Buckets for each power of two. Half a bucket relative to its lower edge is 1/64: the error bound.
+ */
 const PER_OCTAVE = 32
 const FRACTION_BITS = 5
-/** The double and its upper half share memory. Little-endian, as is every machine that runs JavaScript today. */
+/**
+ * The double and its upper half share memory. Little-endian, as is every machine that runs
+ * JavaScript today.
+ */
 const double = new Float64Array(1)
 const words = new Uint32Array(double.buffer)
 /** Values below 2^-30 count as 0; above 2^60 they fall in the last bucket. */
@@ -28,7 +35,10 @@ export class Histogram {
   #first = 0
   #counts = new Float64Array(0)
 
-  /** Counts `value`, so many times. Zero is fine; a negative, infinite or NaN value is dropped and counted as such. */
+  /**
+   * Counts `value`, so many times. Zero is fine; a negative, infinite or NaN value is dropped and
+   * counted as such.
+   */
   record(value: number, times = 1): void {
     if (!(value >= 0 && value < Number.POSITIVE_INFINITY)) {
       this.dropped += times
@@ -48,7 +58,10 @@ export class Histogram {
     return this.count === 0 ? undefined : this.sum / this.count
   }
 
-  /** The value below which the fraction `q` (0..1) of all values lies, within 1.6 %, and exactly for 0 and 1; undefined while empty. */
+  /**
+   * The value below which the fraction `q` (0..1) of all values lies, within 1.6 %, and exactly for
+   * 0 and 1; undefined while empty.
+   */
   quantile(q: number): number | undefined {
     if (this.count === 0) return undefined
     if (q <= 0) return this.#min
@@ -67,8 +80,9 @@ export class Histogram {
   }
 
   /**
-   * How many values are at most each of `bounds` (ascending): the cumulative `le` series of the Prometheus text format. A value less than one
-   * bucket's width (3.1 %) above a bound may be counted below it. The counts never fall, since they depend only on the recorded values.
+   * How many values are at most each of `bounds` (ascending): the cumulative `le` series of the
+   * Prometheus text format. A value less than one bucket's width (3.1 %) above a bound may be
+   * counted below it. The counts never fall, since they depend only on the recorded values.
    */
   cumulative(bounds: readonly number[]): number[] {
     let at = 0

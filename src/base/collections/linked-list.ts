@@ -1,6 +1,6 @@
 /**
- * A doubly linked list: adding at the end and removing anywhere cost the same, whatever its length. A removed entry leaves no hole and no reference
- * that would keep its neighbours alive.
+ * A doubly linked list: adding at the end and removing anywhere cost the same, whatever its length.
+ * A removed entry leaves no hole and no reference that would keep its neighbours alive.
  */
 export class LinkedList<T extends object> {
   #first: Item<T> | undefined
@@ -26,7 +26,10 @@ export class LinkedList<T extends object> {
     return item
   }
 
-  /** False when it is not in the list any more. @param handle of this list */
+  /**
+   * False when it is not in the list any more.
+   * @param handle of this list
+   */
   remove(handle: ListHandle): boolean {
     const item = handle as Item<T>
     if (item.value === undefined) return false
@@ -41,7 +44,10 @@ export class LinkedList<T extends object> {
     return true
   }
 
-  /** The current values, in the order they were added; removing meanwhile is fine. @param max the first so many */
+  /**
+   * The current values, in the order they were added; removing meanwhile is fine.
+   * @param max the first so many
+   */
   values(max = Number.POSITIVE_INFINITY): T[] {
     const out: T[] = []
     for (let item = this.#first; item !== undefined && out.length < max; item = item.after)

@@ -1,9 +1,10 @@
 /**
  * Merkle trees (Merkle 1987): one hash for a list, and short proofs that an element is in it.
  *
- * Hashes are hex text, and that text is what parents hash. A list is padded to a power of two with leaves of its own kind, so no node is ever used
- * twice. A tree never changes: each operation returns another one. Building it takes a hash for each node, and a leaf more or another one in its
- * place a hash for each level.
+ * Hashes are hex text, and that text is what parents hash. A list is padded to a power of two with
+ * leaves of its own kind, so no node is ever used twice. A tree never changes: each operation
+ * returns another one. Building it takes a hash for each node, and a leaf more or another one in
+ * its place a hash for each level.
  */
 
 /** SHA-256 of bytes as 64 hex digits. It is handed in, for this code also runs in browsers. */
@@ -37,7 +38,10 @@ export class MerkleTree {
   /** Hashes from the leaves up to the root. */
   #levels: readonly (readonly string[])[]
 
-  /** @throws MerkleTreeError for a leaf that looks like padding: with and without it, the root would be the same */
+  /**
+   * @throws MerkleTreeError for a leaf that looks like padding: with and without it, the root would
+   *   be the same
+   */
   constructor(sha256: Sha256, leaves: readonly Uint8Array[] = []) {
     for (const leaf of leaves) refusePadding(leaf)
     this.#sha256 = sha256
@@ -159,7 +163,8 @@ export class MerkleTree {
 }
 
 /**
- * Whether a leaf belongs to a tree of which only the root is known. `root_hash` is that of the proof: compare it with the one you trust.
+ * Whether a leaf belongs to a tree of which only the root is known. `root_hash` is that of the
+ * proof: compare it with the one you trust.
  */
 export function verifyMerkleProof(sha256: Sha256, proof: MerkleProof): boolean {
   if (proof.leaf_data === '' || !(proof.leaf_index >= 0)) return false

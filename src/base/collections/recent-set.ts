@@ -1,8 +1,10 @@
 /**
- * A set that forgets: a key is remembered for at least the window, unless more keys than half the limit arrive meanwhile.
+ * A set that forgets: a key is remembered for at least the window, unless more keys than half the
+ * limit arrive meanwhile.
  *
- * There are two generations of keys: the younger one takes new keys. When it is full or old enough it replaces the elder one, whose keys are
- * dropped all at once. So forgetting costs nothing per key.
+ * There are two generations of keys: the younger one takes new keys. When it is full or old enough
+ * it replaces the elder one, whose keys are dropped all at once. So forgetting costs nothing per
+ * key.
  */
 import type { Clock } from '../env.ts'
 

@@ -1,9 +1,12 @@
 /**
- * A map whose entries come and go by the thousand a second while few exist at a time: requests that wait for their answers.
+ * A map whose entries come and go by the thousand a second while few exist at a time: requests that
+ * wait for their answers.
  *
- * A plain Map replaces its table again and again while entries are added and deleted, and an abandoned table still refers to its entries and to the
- * next table. Once one of them has reached the old generation, everything that passes through the map survives there until the next full
- * collection. So entries are emptied here instead of deleted, and the empty ones are removed together.
+ * A plain Map replaces its table again and again while entries are added and deleted, and an
+ * abandoned table still refers to its entries and to the next table. Once one of them has reached
+ * the old generation, everything that passes through the map survives there until the next full
+ * collection. So entries are emptied here instead of deleted, and the empty ones are removed
+ * together.
  */
 export class TransientMap<V extends object> {
   #places = new Map<string, Place<V>>()
@@ -28,7 +31,10 @@ export class TransientMap<V extends object> {
     return this.add(key, value)
   }
 
-  /** As {@link set} for a key that was never used, such as a new id. Neither this nor {@link remove} searches for the key. */
+  /**
+   * As {@link set} for a key that was never used, such as a new id. Neither this nor {@link remove}
+   * searches for the key.
+   */
   add(key: string, value: V): MapHandle {
     const place = { value }
     this.#places.set(key, place)
@@ -41,7 +47,10 @@ export class TransientMap<V extends object> {
     return this.remove(this.#places.get(key))
   }
 
-  /** True when the entry was still there. @param handle of this map */
+  /**
+   * True when the entry was still there.
+   * @param handle of this map
+   */
   remove(handle: MapHandle | undefined): boolean {
     const place = handle as Place<V> | undefined
     if (place?.value === undefined) return false

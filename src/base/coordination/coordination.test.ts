@@ -21,7 +21,10 @@ const RESTART = [
   ['no_majority', 'no majority of the 3 members has a leader'],
 ].map(([code, message]) => Object.assign(new Error(message), { code, missing: ['ws://b:1'] }))
 
-/** One lock that others hold until `freeAtMs`; before `backAtMs` the members have no majority, and who `isSilent` never answers. */
+/**
+ * One lock that others hold until `freeAtMs`; before `backAtMs` the members have no majority, and
+ * who `isSilent` never answers.
+ */
 function startProgram({
   backAtMs = 0,
   failures = [] as Error[],

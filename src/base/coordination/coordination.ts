@@ -1,4 +1,7 @@
-/** Locks, leaders and shared values over a service that keeps them: the same for a program beside a node and for a client of one. */
+/**
+ * Locks, leaders and shared values over a service that keeps them: the same for a program beside a
+ * node and for a client of one.
+ */
 import type { Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
 import {
@@ -40,8 +43,9 @@ export interface WatchOptions {
 
 export interface Leader {
   /**
-   * Resolves when the task has ended by itself, or `stop` was called and the task has returned. Rejects with what the task throws, and when asking for
-   * the lead can not succeed. While no node answers, or the members have no majority, it waits.
+   * Resolves when the task has ended by itself, or `stop` was called and the task has returned.
+   * Rejects with what the task throws, and when asking for the lead can not succeed. While no node
+   * answers, or the members have no majority, it waits.
    */
   readonly ended: Promise<void>
   /** Lets somebody else lead: aborts the signal, waits for the task, and gives the lead back. */
@@ -50,11 +54,14 @@ export interface Leader {
 
 export interface Coordination {
   /**
-   * Resolves when this program holds the lock; pass on its `token` to what the lock protects, and stop when its `signal` aborts.
-   * Rejects with LockTimeoutError after `timeoutMs`.
+   * Resolves when this program holds the lock; pass on its `token` to what the lock protects, and
+   * stop when its `signal` aborts. Rejects with LockTimeoutError after `timeoutMs`.
    */
   lock(name: string, options?: LeaseOptions): Promise<HeldLease>
-  /** Runs a task on one of all programs that ask for it. If that one ends or is cut off, another one begins, once the task here has returned. */
+  /**
+   * Runs a task on one of all programs that ask for it. If that one ends or is cut off, another one
+   * begins, once the task here has returned.
+   */
   lead(
     name: string,
     task: (lease: HeldLease) => Promise<void> | void,
@@ -66,14 +73,22 @@ export interface Coordination {
   list<T = unknown>(prefix?: string): Promise<readonly SharedValue<T>[]>
   /**
    * @param revision that the key must have; 0: it must not exist
-   * @param by the person who changes it, for the record of who changed what; default: a program, whose changes are not recorded
+   * @param by the person who changes it, for the record of who changed what; default: a program,
+   *   whose changes are not recorded
    * @returns the new revision; undefined: the key had another one, and nothing changed
    */
   set(key: string, value: unknown, revision?: number, by?: string): Promise<number | undefined>
   delete(key: string, revision?: number, by?: string): Promise<number | undefined>
-  /** Makes all changes at once, or none. @returns the new revision of them all; undefined: a key had another revision than expected, and nothing changed */
+  /**
+   * Makes all changes at once, or none.
+   * @returns the new revision of them all; undefined: a key had another revision than expected, and
+   *   nothing changed
+   */
   write(change: SharedWrite): Promise<number | undefined>
-  /** Changes of keys that begin with `prefix`, in order, none left out, also while a node restarts or the connection is away. */
+  /**
+   * Changes of keys that begin with `prefix`, in order, none left out, also while a node restarts
+   * or the connection is away.
+   */
   watch<T = unknown>(prefix: string, options?: WatchOptions): AsyncIterableIterator<SharedChange<T>>
 }
 
@@ -87,9 +102,15 @@ export interface SharedPage {
 export interface CoordinationService {
   leases(lock: string): LeaseService
   get(key: string): Promise<SharedValue | undefined>
-  /** A page. @param after `next` of the page before; empty: the first one */
+  /**
+   * A page.
+   * @param after `next` of the page before; empty: the first one
+   */
   list(prefix: string, after: string): Promise<SharedPage>
-  /** @param value undefined: delete. @returns the new revision; undefined: the key had another one than given */
+  /**
+   * @param value undefined: delete.
+   * @returns the new revision; undefined: the key had another one than given
+   */
   write(
     key: string,
     value: unknown,
@@ -168,7 +189,10 @@ async function* watchChanges<T>(
   }
 }
 
-/** Waits for news until there are some, also while no node answers. Undefined: the signal has aborted, or the node has stopped. */
+/**
+ * Waits for news until there are some, also while no node answers. Undefined: the signal has
+ * aborted, or the node has stopped.
+ */
 async function nextChanges(
   env: Pick<Env, 'random' | 'timers'>,
   service: CoordinationService,
@@ -187,7 +211,10 @@ async function nextChanges(
   }
 }
 
-/** All pages as one list: what has changed while they were read is brought in, so it is the state at `revision`. */
+/**
+ * All pages as one list: what has changed while they were read is brought in, so it is the state at
+ * `revision`.
+ */
 async function listAll(
   service: CoordinationService,
   prefix: string,
@@ -240,7 +267,10 @@ async function leadUntil(
   }
 }
 
-/** Waits for the lead, also while the members have no majority. Undefined: the signal has aborted, or the node has stopped. */
+/**
+ * Waits for the lead, also while the members have no majority. Undefined: the signal has aborted,
+ * or the node has stopped.
+ */
 async function nextLease(
   env: Pick<Env, 'random' | 'timers'>,
   stopped: AbortSignal,

@@ -1,8 +1,10 @@
 /**
- * Holding a lock that somebody else grants for a time: waits for it, renews it, and says in time that it is lost.
+ * Holding a lock that somebody else grants for a time: waits for it, renews it, and says in time
+ * that it is lost.
  *
- * Its time counts from when the last request for it was sent, not from its answer, so that it ends here before anybody else can get the lock. At four
- * fifths of it the signal aborts: what is left is for work that stops.
+ * Its time counts from when the last request for it was sent, not from its answer, so that it ends
+ * here before anybody else can get the lock. At four fifths of it the signal aborts: what is left
+ * is for work that stops.
  */
 import type { Cancel, Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
@@ -23,7 +25,10 @@ export interface LeaseOptions {
 
 export interface HeldLease {
   readonly name: string
-  /** Greater than that of all who held the lock before. Whatever it protects can refuse smaller ones than it has seen. */
+  /**
+   * Greater than that of all who held the lock before. Whatever it protects can refuse smaller ones
+   * than it has seen.
+   */
   readonly token: number
   /** Aborts when the lock is lost, or may be soon: stop what needs it. */
   readonly signal: AbortSignal
@@ -38,7 +43,10 @@ export interface AcquireOptions {
 }
 
 export interface LeaseService {
-  /** Waits for at most `waitMs`. @returns its token; 0: others hold the lock, ask again */
+  /**
+   * Waits for at most `waitMs`.
+   * @returns its token; 0: others hold the lock, ask again
+   */
   acquire(holder: string, options: AcquireOptions): Promise<number>
   /** False: it is lost. */
   renew(holder: string): Promise<boolean>
@@ -62,7 +70,10 @@ const ANSWER_MS = 3_000
 
 type LeaseEnv = Pick<Env, 'clock' | 'random' | 'timers'>
 
-/** Resolves when this program holds the lock. @throws LockTimeoutError */
+/**
+ * Resolves when this program holds the lock.
+ * @throws LockTimeoutError
+ */
 export function holdLease(
   env: LeaseEnv,
   service: LeaseService,
@@ -72,7 +83,10 @@ export function holdLease(
   return new Lease(env, service, name, options).acquire()
 }
 
-/** Waits for the release of a lock, but not for members without a majority: the lock ends with its lease anyway. Never rejects. */
+/**
+ * Waits for the release of a lock, but not for members without a majority: the lock ends with its
+ * lease anyway. Never rejects.
+ */
 export async function awaitRelease(
   { timers }: Pick<Env, 'timers'>,
   released: Promise<unknown>,
@@ -85,7 +99,9 @@ export async function awaitRelease(
   ).catch(() => {})
 }
 
-/** Only the program of a member gets this error. Its locks, leaders and watches end with the node. */
+/**
+ * Only the program of a member gets this error. Its locks, leaders and watches end with the node.
+ */
 export function isNodeStopped(error: unknown): boolean {
   return (error as { readonly code?: unknown }).code === 'node_stopped'
 }
@@ -223,7 +239,10 @@ class Lease {
     this.#aborter.abort(new Error(`lock ${this.#name} ${reason}`))
   }
 
-  /** Waits for nobody where the lock can not be asked for: giving it back would only take as long again. */
+  /**
+   * Waits for nobody where the lock can not be asked for: giving it back would only take as long
+   * again.
+   */
   async #withdraw(): Promise<void> {
     this.#cancelEnd()
     const isGivenBack = this.#giveBack()

@@ -1,4 +1,7 @@
-/** The log of programs that pass none: warnings and errors go to the console, so that a callback that throws is noticed. */
+/**
+ * The log of programs that pass none: warnings and errors go to the console, so that a callback
+ * that throws is noticed.
+ */
 import type { LogScope } from '../env.ts'
 import { describeThrown } from '../thrown.ts'
 import { silentLog } from './silent-log.ts'

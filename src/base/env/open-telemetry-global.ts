@@ -1,6 +1,7 @@
 /**
- * Reads what is registered with the OpenTelemetry API in this process, without loading the API. Its major version 1 keeps all that under one key of
- * the global object, so that several copies of it find each other.
+ * Reads what is registered with the OpenTelemetry API in this process, without loading the API. Its
+ * major version 1 keeps all that under one key of the global object, so that several copies of it
+ * find each other.
  */
 export function isOpenTelemetryRegistered(): boolean {
   return registered()?.trace !== undefined

@@ -1,9 +1,11 @@
 /**
  * Periodic callbacks that share their wake-ups.
  *
- * To wake a process that sleeps costs more than most of its periodic work: each look at this or that every second would wake it once more. So
- * callbacks of half a second and more run at common ticks, up to one tick later than asked. Each still runs as often as its period says. Those of
- * whole seconds, and of several, wait for every second tick, unless the process is awake: if there are no others, it wakes once a second.
+ * To wake a process that sleeps costs more than most of its periodic work: each look at this or
+ * that every second would wake it once more. So callbacks of half a second and more run at common
+ * ticks, up to one tick later than asked. Each still runs as often as its period says. Those of
+ * whole seconds, and of several, wait for every second tick, unless the process is awake: if there
+ * are no others, it wakes once a second.
  */
 import type { Cancel, Clock } from '../env.ts'
 
@@ -19,7 +21,10 @@ const ROUNDING_MS = 0.5
 export interface SharedTicksDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly after: (ms: number, run: () => void) => Cancel
-  /** Where the ticks lie, 0 to {@link LONG_TICK_MS}: programs that start together must not all work at the same moment. */
+  /**
+   * Where the ticks lie, 0 to {@link LONG_TICK_MS}: programs that start together must not all work
+   * at the same moment.
+   */
   readonly phaseMs: number
   /** Gets how late each tick came, before its callbacks run. */
   readonly woken?: (lateMs: number) => void

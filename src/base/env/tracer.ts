@@ -1,16 +1,20 @@
 /**
- * Tracing, as seen by the code that does the work: one {@link TraceSpan} for each piece of work, each a child of its cause, here or on another
- * node. The tracer decides where spans go. Code without a tracer, or without a span from it, reports nothing and pays nothing.
+ * Tracing, as seen by the code that does the work: one {@link TraceSpan} for each piece of work,
+ * each a child of its cause, here or on another node. The tracer decides where spans go. Code
+ * without a tracer, or without a span from it, reports nothing and pays nothing.
  */
 
 /**
- * The position of a piece of work in its trace, as it is sent: W3C trace context (https://www.w3.org/TR/trace-context/), and whether reports are
- * requested.
+ * The position of a piece of work in its trace, as it is sent: W3C trace context
+ * (https://www.w3.org/TR/trace-context/), and whether reports are requested.
  */
 export interface TraceContext {
   readonly traceparent: string
   readonly tracestate: string | undefined
-  /** Reports of what each node did, as a JSON list; each node adds its own to the answer. Undefined: no reports were requested. */
+  /**
+   * Reports of what each node did, as a JSON list; each node adds its own to the answer. Undefined:
+   * no reports were requested.
+   */
   readonly hops: string | undefined
 }
 
@@ -45,10 +49,19 @@ export interface TraceSpan {
 }
 
 export interface Tracer {
-  /** Whether work that came without a context begins a trace: called once for each piece of work, before anything else. */
+  /**
+   * Whether work that came without a context begins a trace: called once for each piece of work,
+   * before anything else.
+   */
   begins(): boolean
-  /** Undefined: neither recorded here nor passed on. @param context of the work this belongs to; undefined: it begins a trace */
+  /**
+   * Undefined: neither recorded here nor passed on.
+   * @param context of the work this belongs to; undefined: it begins a trace
+   */
   start(context: TraceContext | undefined, init: SpanInit): TraceSpan | undefined
-  /** The reports plus one for an event that happens now and has no duration. @param hops JSON list */
+  /**
+   * The reports plus one for an event that happens now and has no duration.
+   * @param hops JSON list
+   */
   note(hops: string, event: string): string
 }

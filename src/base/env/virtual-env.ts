@@ -3,10 +3,12 @@
  *
  *     const env = createVirtualEnv({ seed: 7 })
  *     env.timers.after(30_000, () => expire())
- *     await env.advance(30_000)            // expire() has run, and every promise it settled has been followed
+ *     // expire() has run, and every promise it settled has been followed
+ *     await env.advance(30_000)
  *
- * Due timers run in the order (time, insertion), one at a time. After each one, all promise continuations run before the next, so a program's
- * behaviour depends on the seed and on nothing else.
+ * Due timers run in the order (time, insertion), one at a time. After each one, all promise
+ * continuations run before the next, so a program's behaviour depends on the seed and on nothing
+ * else.
  */
 import { heapPop, heapPush } from '../collections/binary-heap.ts'
 import type { Cancel, Clock, Env, LogScope, Timers } from '../env.ts'
@@ -18,8 +20,8 @@ export interface VirtualTimeOptions {
   /** Unix seconds at the start; default 1 700 000 000. */
   readonly startWall?: number
   /**
-   * Runs the step of a timer. True: it left no promise continuations behind, so the next timer need not wait for any. By default the clock
-   * always waits.
+   * Runs the step of a timer. True: it left no promise continuations behind, so the next timer need
+   * not wait for any. By default the clock always waits.
    */
   readonly ranDry?: (step: () => void) => boolean
 }
@@ -33,14 +35,20 @@ export interface VirtualTime {
   readonly timers: Timers
   /** Timers armed and neither fired nor cancelled; a periodic timer counts as one. */
   readonly pendingTimers: number
-  /** Lets `ms` milliseconds pass. Rejects with the first error a callback threw, after all due timers have run. */
+  /**
+   * Lets `ms` milliseconds pass. Rejects with the first error a callback threw, after all due
+   * timers have run.
+   */
   advance(ms: number): Promise<void>
   /**
-   * Lets time pass, event by event, until `condition` holds; resolves with whether it came to hold within `limitMs` milliseconds.
-   * Checked before the first and after every event.
+   * Lets time pass, event by event, until `condition` holds; resolves with whether it came to hold
+   * within `limitMs` milliseconds. Checked before the first and after every event.
    */
   runUntil(condition: () => boolean, limitMs: number): Promise<boolean>
-  /** Steps the wall clock by `seconds` (may be negative) as an operator or NTP would; monotonic time and timers do not notice. */
+  /**
+   * Steps the wall clock by `seconds` (may be negative) as an operator or NTP would; monotonic time
+   * and timers do not notice.
+   */
   shiftWall(seconds: number): void
 }
 
@@ -107,7 +115,10 @@ export function createVirtualTime(options: VirtualTimeOptions = {}): VirtualTime
     return heap[0]
   }
 
-  /** Runs the earliest timer due by `limitMs`, if there is one. `left`: its continuations have still to run. */
+  /**
+   * Runs the earliest timer due by `limitMs`, if there is one. `left`: its continuations have still
+   * to run.
+   */
   const step = (limitMs: number, errors: unknown[]): 'none' | 'done' | 'left' => {
     const timer = nextTimer()
     if (timer?.fn === undefined || timer.dueMs > limitMs) return 'none'

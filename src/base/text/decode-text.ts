@@ -1,10 +1,15 @@
 /**
- * Text of a file, from the bytes that editors, shells and spreadsheets write: UTF-8 with or without a byte-order mark, UTF-16 with one.
+ * Text of a file, from the bytes that editors, shells and spreadsheets write: UTF-8 with or without
+ * a byte-order mark, UTF-16 with one.
  *
- * Nothing else is guessed: read with the wrong code page, `Zürich` would silently become another name. So other encodings are refused by name.
+ * Nothing else is guessed: read with the wrong code page, `Zürich` would silently become another
+ * name. So other encodings are refused by name.
  */
 
-/** Bytes that are not text of an encoding this product reads. The message completes the sentence "FILE …". */
+/**
+ * Bytes that are not text of an encoding this product reads. The message completes the sentence
+ * "FILE …".
+ */
 export class TextEncodingError extends Error {
   readonly code = 'text_encoding'
   override readonly name = 'TextEncodingError'
@@ -13,7 +18,8 @@ export class TextEncodingError extends Error {
 /**
  * The text without its byte-order mark, and with every line end as `\n`.
  *
- * @throws TextEncodingError saying what the bytes seem to be, where the first wrong one stands, and what to do
+ * @throws TextEncodingError saying what the bytes seem to be, where the first wrong one stands, and
+ *   what to do
  */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = markedEncoding(bytes)
@@ -79,7 +85,10 @@ function firstWrongByte(bytes: Uint8Array): { readonly line: number; readonly by
   return { line, byte: 0 }
 }
 
-/** In a code page each letter is one byte. So the first byte that can not begin a character, or that lacks its continuation, is the wrong one. */
+/**
+ * In a code page each letter is one byte. So the first byte that can not begin a character, or that
+ * lacks its continuation, is the wrong one.
+ */
 function wrongByte(line: Uint8Array): number {
   const text = new TextDecoder('utf-8').decode(line)
   const before = new TextEncoder().encode(text.slice(0, Math.max(0, text.indexOf('\ufffd')))).length

@@ -1,6 +1,9 @@
 /** Advice for an address on which a program can not listen. */
 
-/** One sentence. @param settings the operator's names for host and port */
+/**
+ * One sentence.
+ * @param settings the operator's names for host and port
+ */
 export function listenAdvice(
   error: unknown,
   { host, port }: { readonly host: string; readonly port: string },

@@ -1,8 +1,9 @@
 /**
  * Lists of names that protect something: functions, clusters, tenants, tags.
  *
- * `*` stands for any run of characters, dots included, so that an entry never covers less than it seems to: `queue_*`, `bank.*`, `*.admin`,
- * and `*` for everything. `#`, the other wildcard of topics, means the same here.
+ * `*` stands for any run of characters, dots included, so that an entry never covers less than it
+ * seems to: `queue_*`, `bank.*`, `*.admin`, and `*` for everything. `#`, the other wildcard of
+ * topics, means the same here.
  */
 import { matchesRuns } from '../topics/topic-glob.ts'
 
@@ -39,10 +40,16 @@ export function hasWildcard(entry: string): boolean {
   return entry.includes('*') || entry.includes('#')
 }
 
-/** Signs of other pattern languages: here they would be plain characters, and the entry would never match. */
+/**
+ * Signs of other pattern languages: here they would be plain characters, and the entry would never
+ * match.
+ */
 const FOREIGN_WILDCARDS = /[?[\]{}^$|\\]/
 
-/** Why an entry can not mean what its author intended; undefined when it can. It completes a sentence that begins with the entry. */
+/**
+ * Why an entry can not mean what its author intended; undefined when it can. It completes a
+ * sentence that begins with the entry.
+ */
 export function nameEntryFault(entry: string): string | undefined {
   const sign = FOREIGN_WILDCARDS.exec(entry)?.[0]
   return sign === undefined

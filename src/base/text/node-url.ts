@@ -1,12 +1,14 @@
 /**
- * The normal form of node URLs, for comparisons: people write `WS://Host:7400/`, `ws://localhost:7400` and `ws://127.0.0.1:7400` for one node. Not
- * for output: on the wire and on screens a URL stays as it was given.
+ * The normal form of node URLs, for comparisons: people write `WS://Host:7400/`,
+ * `ws://localhost:7400` and `ws://127.0.0.1:7400` for one node. Not for output: on the wire and on
+ * screens a URL stays as it was given.
  */
 
 const PLAIN_PORTS: Readonly<Record<string, string>> = { 'ws:': '80', 'wss:': '443' }
 
 /**
- * The normal form of a node's URL. What is no URL stays as it is, so that comparing never fails; `Host:7400` without a scheme becomes `host:7400`.
+ * The normal form of a node's URL. What is no URL stays as it is, so that comparing never fails;
+ * `Host:7400` without a scheme becomes `host:7400`.
  */
 export function comparableNodeUrl(url: string): string {
   const text = url.trim()
@@ -26,18 +28,27 @@ export function isSameNodeUrl(a: string, b: string): boolean {
   return a === b || comparableNodeUrl(a) === comparableNodeUrl(b)
 }
 
-/** Whether an entry of a list of nodes names this one. An entry without a scheme stands for any protocol there. */
+/**
+ * Whether an entry of a list of nodes names this one. An entry without a scheme stands for any
+ * protocol there.
+ */
 export function coversNodeUrl(entry: string, url: string): boolean {
   if (entry.includes('://')) return isSameNodeUrl(entry, url)
   return comparableNodeUrl(entry) === comparableNodeUrl(url).replace(/^.*:\/\//, '')
 }
 
-/** Whether an entry among the configured peers stands for the nodes that the DNS lists: `dns+srv://_mpreg._tcp.shop.example`. */
+/**
+ * Whether an entry among the configured peers stands for the nodes that the DNS lists:
+ * `dns+srv://_mpreg._tcp.shop.example`.
+ */
 export function isDnsPeerUrl(url: string): boolean {
   return /^dns\+/i.test(url)
 }
 
-/** Whether connections to a URL use TLS. That includes `dns+wss://` and `dns+srv+wss://` among the peers. */
+/**
+ * Whether connections to a URL use TLS. That includes `dns+wss://` and `dns+srv+wss://` among the
+ * peers.
+ */
 export function isEncryptedUrl(url: string): boolean {
   return /^(?:[a-z+]+\+)?(?:wss|tcps):/i.test(url)
 }
@@ -49,7 +60,10 @@ export function isLoopbackHost(host: string): boolean {
 
 const LOOPBACK_HOST = /^(?:localhost|::1|\[::1\]|127(?:\.(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)){3})$/
 
-/** `localhost` is the loopback address, whichever family; a dot at the end of a name changes nothing. */
+/**
+ * `localhost` is the loopback address, whichever family; a dot at the end of a name changes
+ * nothing.
+ */
 function comparableHost(host: string): string {
   const name = host.endsWith('.') ? host.slice(0, -1) : host
   return name === 'localhost' || name === '[::1]' || name === '[::ffff:7f00:1]' ? '127.0.0.1' : name

@@ -1,16 +1,23 @@
 /**
- * Makes foreign text safe to read on a terminal or in a message: on one line, without characters that move the cursor, change colours or reverse
- * the direction of writing, and not too long. The time this takes grows with the text shown, not with the text given.
+ * Makes foreign text safe to read on a terminal or in a message: on one line, without characters
+ * that move the cursor, change colours or reverse the direction of writing, and not too long. The
+ * time this takes grows with the text shown, not with the text given.
  */
 
 /** Characters shown of a text by default. */
 const SHOWN_MAX = 200
 
-/** Control characters, line ends of every kind, marks and changes of direction, lone surrogates, and characters without a shape of their own. */
+/**
+ * Control characters, line ends of every kind, marks and changes of direction, lone surrogates, and
+ * characters without a shape of their own.
+ */
 const UNPRINTABLE =
   /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u061c\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff\ufff9-\ufffb\u{e0000}-\u{e007f}]/gu
 
-/** At most `max` characters of `text`, then how many were left out; what can not be printed as its escape: `\n`, `\u001b`. */
+/**
+ * At most `max` characters of `text`, then how many were left out; what can not be printed as its
+ * escape: `\n`, `\u001b`.
+ */
 export function printable(text: string, max: number = SHOWN_MAX): string {
   if (text.length <= max) return escaped(text)
   const shown = text.slice(0, endsInHalf(text, max) ? max - 1 : max)
@@ -18,8 +25,9 @@ export function printable(text: string, max: number = SHOWN_MAX): string {
 }
 
 /**
- * JSON text of the same value whose strings hold nothing that {@link printable} would not show: JSON leaves characters raw that terminals act
- * on, such as U+009B. Blanks and line ends between its tokens stay.
+ * JSON text of the same value whose strings hold nothing that {@link printable} would not show:
+ * JSON leaves characters raw that terminals act on, such as U+009B. Blanks and line ends between
+ * its tokens stay.
  */
 export function printableJson(json: string): string {
   return json.replace(UNPRINTABLE, (character) => {

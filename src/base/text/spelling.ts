@@ -6,7 +6,10 @@ export function snakeCase(key: string): string {
   return key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
 }
 
-/** Options of a program as the wire names them, without those that are `undefined`. Values stay as they are. */
+/**
+ * Options of a program as the wire names them, without those that are `undefined`. Values stay as
+ * they are.
+ */
 export function snakeCased(options: object): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(defined(options)).map(([name, value]) => [snakeCase(name), value]),

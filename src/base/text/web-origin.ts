@@ -1,4 +1,7 @@
-/** Lists of web origins: `https://shop.example.org`, and `https://*.example.org` for any host below `example.org`, at any depth. */
+/**
+ * Lists of web origins: `https://shop.example.org`, and `https://*.example.org` for any host below
+ * `example.org`, at any depth.
+ */
 
 /** @param entry in normal form, as `URL.origin` gives it */
 export function originMatches(entry: string, origin: string): boolean {

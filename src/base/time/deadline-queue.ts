@@ -1,17 +1,22 @@
 /**
  * Many deadlines, one timer.
  *
- * Requests nearly always finish before their deadline, so adding and removing must be cheap. Deadlines with the same timeout arrive in order: they
- * go to the end of a linked list, and a removal unlinks its entry at once. A few lists ("lanes") serve a few different timeouts side by side, as in
- * patience sorting: a deadline joins the lane with the latest end that is not after it. A deadline that fits no lane goes to a binary heap. One
- * timer is set for the earliest deadline. Removals do not change it; if it finds nothing due, it is set anew.
+ * Requests nearly always finish before their deadline, so adding and removing must be cheap.
+ * Deadlines with the same timeout arrive in order: they go to the end of a linked list, and a
+ * removal unlinks its entry at once. A few lists ("lanes") serve a few different timeouts side by
+ * side, as in patience sorting: a deadline joins the lane with the latest end that is not after it.
+ * A deadline that fits no lane goes to a binary heap. One timer is set for the earliest deadline.
+ * Removals do not change it; if it finds nothing due, it is set anew.
  */
 import type { Cancel, Clock, Timers } from '../env.ts'
 
 export interface DeadlineQueueDeps<T> {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly timers: Timers
-  /** Called once for each item whose deadline has passed, earliest first; the item is no longer in the queue. */
+  /**
+   * Called once for each item whose deadline has passed, earliest first; the item is no longer in
+   * the queue.
+   */
   readonly onExpire: (item: T) => void
 }
 
@@ -40,7 +45,10 @@ interface Lane<T> {
 const LANES = 4
 const IN_HEAP = -1
 const GONE = -2
-/** Adding and subtracting milliseconds as doubles may miss by a rounding: a deadline this near counts as reached. */
+/**
+ * Adding and subtracting milliseconds as doubles may miss by a rounding: a deadline this near
+ * counts as reached.
+ */
 const ROUNDING_MS = 0.001
 
 export class DeadlineQueue<T> {
@@ -68,7 +76,10 @@ export class DeadlineQueue<T> {
     return this.#size
   }
 
-  /** Adds `item`, to expire at `deadlineMs` on the clock's monotonic scale (a deadline in the past expires on the next timer turn). */
+  /**
+   * Adds `item`, to expire at `deadlineMs` on the clock's monotonic scale (a deadline in the past
+   * expires on the next timer turn).
+   */
   add(item: T, deadlineMs: number): DeadlineHandle<T> {
     const entry: Entry<T> = {
       item,
@@ -99,8 +110,9 @@ export class DeadlineQueue<T> {
   }
 
   /**
-   * Sets the timer anew if it was set for a deadline that has been removed. For queues with few deadlines, of which most are removed: it costs as much
-   * as a timer, and saves a process at rest a wake-up for nothing.
+   * Sets the timer anew if it was set for a deadline that has been removed. For queues with few
+   * deadlines, of which most are removed: it costs as much as a timer, and saves a process at rest
+   * a wake-up for nothing.
    */
   settle(): void {
     const first = this.#earliest()

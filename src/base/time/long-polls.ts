@@ -1,9 +1,11 @@
 /**
- * Waits for news about many things with few requests. A request (a long poll) names some of them, and is answered when there is news of one, or
- * when its wait is over. What is still of interest goes into the next request, together with what was added meanwhile.
+ * Waits for news about many things with few requests. A request (a long poll) names some of them,
+ * and is answered when there is news of one, or when its wait is over. What is still of interest
+ * goes into the next request, together with what was added meanwhile.
  *
- * A request can not be amended, so things that are added one by one begin one request each. Beyond {@link LONG_POLLS_MAX} of them there is a single
- * short one at a time, which gathers all things that have no request.
+ * A request can not be amended, so things that are added one by one begin one request each. Beyond
+ * {@link LONG_POLLS_MAX} of them there is a single short one at a time, which gathers all things
+ * that have no request.
  */
 import type { Env } from '../env.ts'
 import { backOff } from './retry.ts'
@@ -13,7 +15,10 @@ const LONG_WAIT_MS = 20_000
 const SHORT_WAIT_MS = 100
 const ITEMS_PER_POLL = 500
 
-/** Makes one request, and passes on its news. If it rejects, the items are asked for again after a pause. */
+/**
+ * Makes one request, and passes on its news. If it rejects, the items are asked for again after a
+ * pause.
+ */
 export type Poll<Item> = (items: readonly Item[], waitMs: number) => Promise<void>
 
 export class LongPolls<Item> {
@@ -22,7 +27,10 @@ export class LongPolls<Item> {
   readonly #items = new Set<Item>()
   /** Items that are in no request, the one that has waited longest first. */
   readonly #idle = new Set<Item>()
-  /** Ends the pauses after failures when nothing is of interest any more, so that no timer keeps the process alive. */
+  /**
+   * Ends the pauses after failures when nothing is of interest any more, so that no timer keeps the
+   * process alive.
+   */
   #pauses = new AbortController()
   #longPolls = 0
   #isShortPollOpen = false

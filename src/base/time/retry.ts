@@ -13,7 +13,10 @@ const TRANSIENT: ReadonlySet<unknown> = new Set([
   'overloaded',
   'rate_limited',
 ])
-/** How nodes say that a call ended with one of them, or did not reach it. It is part of the message of a failed execution. */
+/**
+ * How nodes say that a call ended with one of them, or did not reach it. It is part of the message
+ * of a failed execution.
+ */
 const TRANSIENT_TEXT =
   /the node stopped while the function was running|\bfabric_(?!routing_disabled)[a-z_]+/
 
@@ -23,8 +26,9 @@ const PAUSE_MAX_MS = 5_000
 /**
  * Whether to ask again after an error.
  *
- * @param wasAnswered the same was asked before with success. Then the way exists, and even a function that no node knows is only away: a node that has
- * just started learns the functions of others within a moment.
+ * @param wasAnswered the same was asked before with success. Then the way exists, and even a
+ *   function that no node knows is only away: a node that has just started learns the functions of
+ *   others within a moment.
  */
 export function isTransientError(error: unknown, wasAnswered: boolean): boolean {
   const { code, message, missing } = error as {
@@ -33,12 +37,16 @@ export function isTransientError(error: unknown, wasAnswered: boolean): boolean 
     readonly missing?: readonly string[]
   }
   if (code === 'command_not_found') return wasAnswered
-  // Members that are out of reach from the beginning may be a wrong setting: the caller should hear of it.
+  // Members that are out of reach from the beginning may be a wrong setting: the caller should hear
+  // of it.
   if (code === 'no_majority') return wasAnswered || missing?.length === 0
   return TRANSIENT.has(code) || (code === 'execution_failed' && TRANSIENT_TEXT.test(`${message}`))
 }
 
-/** Waits before the next attempt: longer after each failure, and not as long as others that failed at the same time. */
+/**
+ * Waits before the next attempt: longer after each failure, and not as long as others that failed
+ * at the same time.
+ */
 export function backOff(
   { random, timers }: Pick<Env, 'random' | 'timers'>,
   failures: number,
@@ -52,7 +60,10 @@ export function backOff(
   return unlessAborted(over, signal).finally(() => cancel())
 }
 
-/** The same promise, which rejects with the reason of the signal as soon as that aborts. Nothing of it stays at the signal. */
+/**
+ * The same promise, which rejects with the reason of the signal as soon as that aborts. Nothing of
+ * it stays at the signal.
+ */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise
   return new Promise<T>((resolve, reject) => {

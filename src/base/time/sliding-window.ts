@@ -1,8 +1,9 @@
 /**
  * Sums over a recent period.
  *
- * The window is a ring of equal buckets. The current bucket is still filling; the oldest is dropped as a whole when a new one begins. So memory is
- * fixed, recording costs an addition, and the total covers between (buckets - 1) / buckets and all of the window.
+ * The window is a ring of equal buckets. The current bucket is still filling; the oldest is dropped
+ * as a whole when a new one begins. So memory is fixed, recording costs an addition, and the total
+ * covers between (buckets - 1) / buckets and all of the window.
  */
 import type { Clock } from '../env.ts'
 
@@ -20,7 +21,10 @@ export class SlidingWindow {
   readonly #sums: Float64Array
   /** The number of the bucket that is filling, counted from time 0 of the clock. */
   #latest: number
-  /** The current bucket's place in the ring, and the time at which it ends: stored so that recording needs no division. */
+  /**
+   * The current bucket's place in the ring, and the time at which it ends: stored so that recording
+   * needs no division.
+   */
   #slot: number
   #endMs: number
   #total = 0
@@ -34,7 +38,10 @@ export class SlidingWindow {
     this.#endMs = (this.#latest + 1) * this.#bucketMs
   }
 
-  /** Counts `amount` now. A caller that has just read the clock passes `nowMs`: a second reading would cost more than everything else here. */
+  /**
+   * Counts `amount` now. A caller that has just read the clock passes `nowMs`: a second reading
+   * would cost more than everything else here.
+   */
   record(amount = 1, nowMs = this.#clock.monotonic()): void {
     if (nowMs >= this.#endMs) this.#moveTo(nowMs)
     this.#sums[this.#slot] = (this.#sums[this.#slot] as number) + amount
@@ -59,7 +66,8 @@ export class SlidingWindow {
     this.#latest = bucket
     this.#slot = bucket % this.#sums.length
     this.#endMs = (bucket + 1) * this.#bucketMs
-    // Summed anew rather than subtracted: with fractions, subtraction would leave an error that never goes away.
+    // Summed anew rather than subtracted: with fractions, subtraction would leave an error that
+    // never goes away.
     let total = 0
     for (const sum of this.#sums) total += sum
     this.#total = total

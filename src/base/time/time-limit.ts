@@ -1,7 +1,8 @@
 import type { Timers } from '../env.ts'
 
 /**
- * Runs a function that may hang. Rejects when its time is over, and takes no notice of what becomes of it then.
+ * Runs a function that may hang. Rejects when its time is over, and takes no notice of what becomes
+ * of it then.
  * @param onTimeout makes the error, and can tell the function to end
  */
 export function withTimeLimit<T>(

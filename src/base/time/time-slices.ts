@@ -6,8 +6,8 @@ const SLICE_MS = 2
 const LOOK_MASK = 63
 
 /**
- * Does something with many items without holding up the process: whenever that has taken some milliseconds, others get their turn. A few items are
- * done when this returns its promise.
+ * Does something with many items without holding up the process: whenever that has taken some
+ * milliseconds, others get their turn. A few items are done when this returns its promise.
  */
 export async function inTimeSlices<T>(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,

@@ -1,5 +1,6 @@
 /**
- * Token buckets: a long-term rate with a burst on top (RFC 2697 calls them committed rate and burst size).
+ * Token buckets: a long-term rate with a burst on top (RFC 2697 calls them committed rate and burst
+ * size).
  *
  * No timer adds tokens: the balance is computed from the elapsed time on each request.
  */
@@ -35,7 +36,10 @@ export class TokenBucket {
     return true
   }
 
-  /** Milliseconds until `tokens` will be there if none are taken meanwhile; Infinity when they never will (more than the burst). */
+  /**
+   * Milliseconds until `tokens` will be there if none are taken meanwhile; Infinity when they never
+   * will (more than the burst).
+   */
   waitMs(tokens = 1): number {
     this.#refill()
     if (tokens > this.#burst) return Number.POSITIVE_INFINITY
@@ -61,15 +65,21 @@ export interface KeyedRateLimiterOptions extends TokenBucketOptions {
 }
 
 /**
- * One token bucket for each key (client, peer, tenant), for a bounded number of keys. When there is no room for a new key, the least recently used
- * key is removed. If it returns, it starts with a full burst: that favours callers and bounds memory.
+ * One token bucket for each key (client, peer, tenant), for a bounded number of keys. When there is
+ * no room for a new key, the least recently used key is removed. If it returns, it starts with a
+ * full burst: that favours callers and bounds memory.
  */
 export class KeyedRateLimiter {
-  /** Keys removed before their bucket was full again: above 0, `keysMax` is too small for the traffic. */
+  /**
+   * Keys removed before their bucket was full again: above 0, `keysMax` is too small for the
+   * traffic.
+   */
   evictedEarly = 0
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #options: KeyedRateLimiterOptions
-  /** In order of last use: a Map iterates in order of insertion, and a key used is inserted again. */
+  /**
+   * In order of last use: a Map iterates in order of insertion, and a key used is inserted again.
+   */
   readonly #buckets = new Map<string, TokenBucket>()
 
   constructor(clock: Pick<Clock, 'monotonic'>, options: KeyedRateLimiterOptions) {
@@ -87,7 +97,9 @@ export class KeyedRateLimiter {
     return this.#bucket(key).tryTake(tokens)
   }
 
-  /** Milliseconds until `key` may take `tokens`, for a "retry after". An unknown key is not added. */
+  /**
+   * Milliseconds until `key` may take `tokens`, for a "retry after". An unknown key is not added.
+   */
   waitMs(key: string, tokens = 1): number {
     return (this.#buckets.get(key) ?? new TokenBucket(this.#clock, this.#options)).waitMs(tokens)
   }

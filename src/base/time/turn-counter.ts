@@ -1,6 +1,7 @@
 /**
- * Decides whether an item waits for the others of its turn of the event loop. A sender of single items must not wait: the first item of a turn is
- * sent at once, unless the previous turn had several. A turn ends with its microtasks, so it is the same in a simulation as on sockets.
+ * Decides whether an item waits for the others of its turn of the event loop. A sender of single
+ * items must not wait: the first item of a turn is sent at once, unless the previous turn had
+ * several. A turn ends with its microtasks, so it is the same in a simulation as on sockets.
  */
 export class TurnCounter {
   readonly #onEnd: () => void

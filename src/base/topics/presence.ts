@@ -1,16 +1,28 @@
-/** Presence as programs see it, at a client or at a node: the members of a topic, and each join and leave. */
+/**
+ * Presence as programs see it, at a client or at a node: the members of a topic, and each join and
+ * leave.
+ */
 
 /** A subscription that was made with the option `presence`. */
 export interface Member<T = unknown> {
-  /** Stays the same across reconnects, and when a cluster client moves. Each subscription has its own: a user with two tabs is two members. */
+  /**
+   * Stays the same across reconnects, and when a cluster client moves. Each subscription has its
+   * own: a user with two tabs is two members.
+   */
   readonly id: string
-  /** The name of its token. Null: it has none, it is the program of a node, or its node has not proved to be one (docs/rights.md). */
+  /**
+   * The name of its token. Null: it has none, it is the program of a node, or its node has not
+   * proved to be one (docs/rights.md).
+   */
   readonly identity: string | null
   /** What it passed as `presence`. Nothing checks whether this is true. */
   readonly data: T
 }
 
-/** The first event of a watch is `present`; all others are `join` or `leave`. `members` is the list after the event. */
+/**
+ * The first event of a watch is `present`; all others are `join` or `leave`. `members` is the list
+ * after the event.
+ */
 export type PresenceEvent<T = unknown> =
   | { readonly type: 'present'; readonly members: readonly Member<T>[] }
   | {
@@ -27,11 +39,15 @@ export interface PresenceWatch<T = unknown> {
 
 /** Who listens to a topic, on all nodes of the cluster. Clients and nodes have these methods. */
 export interface Presence {
-  /** The members of a topic. It takes the right to subscribe to the topic, and does not make the caller a member. */
+  /**
+   * The members of a topic. It takes the right to subscribe to the topic, and does not make the
+   * caller a member.
+   */
   presence<T = unknown>(topic: string): Promise<readonly Member<T>[]>
   /**
-   * Reports the present members, and then each join and leave once. Resolves after the first event. After a reconnect it reports the
-   * difference: a member that came and went meanwhile is not reported.
+   * Reports the present members, and then each join and leave once. Resolves after the first event.
+   * After a reconnect it reports the difference: a member that came and went meanwhile is not
+   * reported.
    * @example await client.watchPresence<{ name: string }>('room.7', ({ members }) => show(members))
    */
   watchPresence<T = unknown>(
@@ -42,7 +58,10 @@ export interface Presence {
 }
 
 export interface WatchPresenceOptions {
-  /** Called once when a client's watch ends without `unsubscribe`: the client ended, or the node refused the watch after a reconnect. */
+  /**
+   * Called once when a client's watch ends without `unsubscribe`: the client ended, or the node
+   * refused the watch after a reconnect.
+   */
   readonly onLost?: ((cause: Error) => void) | undefined
 }
 
@@ -57,7 +76,10 @@ export function presenceTopicProblem(topic: unknown): string | undefined {
   return `presence needs a topic without wildcards, such as 'room.7'; got '${String(topic)}'`
 }
 
-/** Turns the reports of nodes into events. A later list of all members, which follows a reconnect, becomes joins and leaves. */
+/**
+ * Turns the reports of nodes into events. A later list of all members, which follows a reconnect,
+ * becomes joins and leaves.
+ */
 export class MemberList<T> {
   readonly #members = new Map<string, Member<T>>()
   readonly #emit: (event: PresenceEvent<T>) => void

@@ -1,9 +1,11 @@
 /**
  * The segments of topic patterns, interned: each text has a small number while it is in use.
  *
- * A hash table of its own rather than a Map, so that a part of a topic can be looked up without creating a string. The hash is FNV-1a. Its start
- * value changes when segments crowd together in the table, so texts that were made to collide do not slow it down for long. Open addressing with
- * linear probing, at most half full; deletion moves later entries back (Knuth, TAOCP 6.4, algorithm R).
+ * A hash table of its own rather than a Map, so that a part of a topic can be looked up without
+ * creating a string. The hash is FNV-1a. Its start value changes when segments crowd together in
+ * the table, so texts that were made to collide do not slow it down for long. Open addressing with
+ * linear probing, at most half full; deletion moves later entries back (Knuth, TAOCP 6.4, algorithm
+ * R).
  */
 
 /** Numbers start at 1; 0 means "no such segment". */
@@ -69,7 +71,8 @@ export class SegmentTable {
     for (let slot = (hole + 1) & mask; slots[slot] !== 0; slot = (slot + 1) & mask) {
       const moved = slots[slot] as number
       const from = home(this.#hashes[moved] as number) & mask
-      // It may move into the hole unless its home lies cyclically after the hole: it could then not be found.
+      // It may move into the hole unless its home lies cyclically after the hole: it could then not
+      // be found.
       if (((slot - from) & mask) >= ((slot - hole) & mask)) {
         slots[hole] = moved
         hole = slot

@@ -1,11 +1,17 @@
-/** Whether patterns of topics cover another pattern: whether every topic that it matches is matched by one of them. */
+/**
+ * Whether patterns of topics cover another pattern: whether every topic that it matches is matched
+ * by one of them.
+ */
 
-/** Steps after which the answer is "no": about a millisecond. Only patterns made for it come near. */
+/**
+ * Steps after which the answer is "no": about a millisecond. Only patterns made for it come near.
+ */
 const STEPS_MAX = 500
 
 /**
- * Both sides are read as automata over the segments of a topic, as the trie matches them: `*` is one segment, `#` any number. Of all segments that no
- * pattern names, one stands for the others. The pattern is covered if no topic leads it to its end and all the others elsewhere.
+ * Both sides are read as automata over the segments of a topic, as the trie matches them: `*` is
+ * one segment, `#` any number. Of all segments that no pattern names, one stands for the others.
+ * The pattern is covered if no topic leads it to its end and all the others elsewhere.
  */
 export function coversPattern(allowed: readonly string[], pattern: string): boolean {
   const covers = allowed.map(segmentsOf)

@@ -1,13 +1,17 @@
 /**
- * Matches one pattern with wildcards against one topic: for queue subscriptions, queue-name patterns, cache namespaces and routing policies. For
- * many patterns at once, and for pub/sub, use {@link TopicTrie}.
+ * Matches one pattern with wildcards against one topic: for queue subscriptions, queue-name
+ * patterns, cache namespaces and routing policies. For many patterns at once, and for pub/sub, use
+ * {@link TopicTrie}.
  *
- * Segments are separated by `.`; `*` is exactly one segment, `#` any number of them, zero included. Two differences to the trie:
- * an empty pattern never matches, and when neither side has a dot, both `*` and `#` stand for any run of characters, so that `ord*` matches
- * `orders`.
+ * Segments are separated by `.`; `*` is exactly one segment, `#` any number of them, zero included.
+ * Two differences to the trie: an empty pattern never matches, and when neither side has a dot,
+ * both `*` and `#` stand for any run of characters, so that `ord*` matches `orders`.
  */
 
-/** Whether `pattern` matches `topic`. Time O(pattern * topic) in the worst case, linear in practice; allocates two arrays. */
+/**
+ * Whether `pattern` matches `topic`. Time O(pattern * topic) in the worst case, linear in practice;
+ * allocates two arrays.
+ */
 export function matchesTopicGlob(pattern: string, topic: string): boolean {
   if (pattern === '') return false
   if (pattern === topic) return true
@@ -43,8 +47,9 @@ const sameCharacter =
     pattern[i] === topic[j]
 
 /**
- * Greedy wildcard matching: only the last run ever needs to grow, since an earlier one growing could only repeat what the later one can
- * do. `isRun(i)` says whether pattern element i takes any number of elements, `same(i, j)` whether it takes exactly topic element j.
+ * Greedy wildcard matching: only the last run ever needs to grow, since an earlier one growing
+ * could only repeat what the later one can do. `isRun(i)` says whether pattern element i takes any
+ * number of elements, `same(i, j)` whether it takes exactly topic element j.
  */
 function matchWithRuns(
   patternLength: number,
@@ -81,8 +86,9 @@ export type PatternVerdict =
 const ALLOWED = /^[a-zA-Z0-9._*#-]+$/
 
 /**
- * Checks the syntax of a pattern an operator registers for routing. Publishing and subscribing accept every string and never call it.
- * A pattern without a dot may have wildcards inside its word (see {@link matchesTopicGlob}).
+ * Checks the syntax of a pattern an operator registers for routing. Publishing and subscribing
+ * accept every string and never call it. A pattern without a dot may have wildcards inside its word
+ * (see {@link matchesTopicGlob}).
  */
 export function validatePattern(pattern: string): PatternVerdict {
   const message = patternFault(pattern)

@@ -59,7 +59,8 @@ describe('topic trie', () => {
   })
 
   it('follows the definition through any sequence of additions and removals', () => {
-    // `take` names one of the patterns then held: a removal drawn blindly would hardly ever hit one.
+    // `take` names one of the patterns then held: a removal drawn blindly would hardly ever hit
+    // one.
     const command = fc.record({
       kind: fc.constantFrom('add', 'add', 'remove', 'take', 'take'),
       pattern,

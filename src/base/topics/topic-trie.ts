@@ -6,17 +6,22 @@
  *     trie.add('orders.#', 'b')
  *     trie.match('orders.eu.created')   // ['a', 'b'] in any order
  *
- * Topics and patterns are segments separated by `.`; the empty string has no segments, `a.` has two. In a pattern the segment `*` is exactly
- * one segment (an empty one too) and `#` is any number, zero included, in any position. A segment that merely contains these characters is
- * a literal, and in a topic they are always plain text. A value comes at most once per match, however many of its patterns match.
+ * Topics and patterns are segments separated by `.`; the empty string has no segments, `a.` has
+ * two. In a pattern the segment `*` is exactly one segment (an empty one too) and `#` is any
+ * number, zero included, in any position. A segment that merely contains these characters is a
+ * literal, and in a topic they are always plain text. A value comes at most once per match, however
+ * many of its patterns match.
  *
- * The patterns form a trie. Matching walks it as a nondeterministic automaton: the set of nodes reached after each segment, advanced by
- * literal child, `*` child and `#` child. A `#` node loops on itself, so once entered it stays for the rest of the topic; entering is noted
- * per match, and nodes other than `#` have one way in. So no node is visited twice for one segment, whatever the number of `#`: time is
- * at most O(segments * nodes), in practice the few dozen nodes that really match.
+ * The patterns form a trie. Matching walks it as a nondeterministic automaton: the set of nodes
+ * reached after each segment, advanced by literal child, `*` child and `#` child. A `#` node loops
+ * on itself, so once entered it stays for the rest of the topic; entering is noted per match, and
+ * nodes other than `#` have one way in. So no node is visited twice for one segment, whatever the
+ * number of `#`: time is at most O(segments * nodes), in practice the few dozen nodes that really
+ * match.
  *
- * Layout: nodes, edges and pattern lists are integers in flat arrays, and values and segments are interned. This is what makes a
- * subscription cost little more than its node (32 bytes), and a step of the walk one or two reads of adjacent memory.
+ * Layout: nodes, edges and pattern lists are integers in flat arrays, and values and segments are
+ * interned. This is what makes a subscription cost little more than its node (32 bytes), and a step
+ * of the walk one or two reads of adjacent memory.
  */
 import { EdgeTable } from './edge-table.ts'
 import { hashStep, SegmentTable } from './segment-table.ts'
@@ -40,7 +45,10 @@ export interface TopicTrieStats {
   readonly total_patterns: number
   /** Mean number of segments over those patterns. */
   readonly average_pattern_depth: number
-  /** Bytes of the arrays in use plus estimates for maps and texts; the values themselves are the caller's. */
+  /**
+   * Bytes of the arrays in use plus estimates for maps and texts; the values themselves are the
+   * caller's.
+   */
   readonly memory_usage_estimate_bytes: number
 }
 
@@ -54,9 +62,14 @@ const NODE_SHIFT = 3
 const STAR_CHILD = 0
 /** Child by `#`; 0 = none. */
 const HASH_CHILD = 1
-/** The content of the pattern that ends here: 0 nothing, n > 0 the value numbered n, n < 0 the list numbered -n. */
+/**
+ * The content of the pattern that ends here: 0 nothing, n > 0 the value numbered n, n < 0 the list
+ * numbered -n.
+ */
 const VALUES = 2
-/** How many literal children are in the edge table: all but the one that is kept in the node itself. */
+/**
+ * How many literal children are in the edge table: all but the one that is kept in the node itself.
+ */
 const EDGES = 3
 /** Segment of the literal child kept in the node; 0 = none (there may be edges all the same). */
 const SEGMENT = 4
@@ -86,7 +99,8 @@ export class TopicTrie<V> {
   readonly #edges = new EdgeTable()
   readonly #segments = new SegmentTable()
 
-  // Values are numbered from 1. Each counts the patterns it is in; only a value in several can come up twice in a match.
+  // Values are numbered from 1. Each counts the patterns it is in; only a value in several can come
+  // up twice in a match.
   readonly #valueIds = new Map<V, number>()
   readonly #values: (V | undefined)[] = [undefined]
   readonly #patternsOfValue: number[] = [0]
@@ -123,7 +137,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * All values with a pattern that matches `topic`, each once, in no particular order. The caller may keep and change the array.
+   * All values with a pattern that matches `topic`, each once, in no particular order. The caller
+   * may keep and change the array.
    */
   match(topic: string): V[] {
     if (this.#cachedTopicsMax > 0) return this.#matchCached(topic)
@@ -132,8 +147,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * Calls `visit` with each of the values `match` would return, without building an array. `visit` may match and change the trie; what it
-   * changes does not affect the calls still to come.
+   * Calls `visit` with each of the values `match` would return, without building an array. `visit`
+   * may match and change the trie; what it changes does not affect the calls still to come.
    */
   matchInto(topic: string, visit: (value: V) => void): void {
     this.#walk(topic)
@@ -176,7 +191,9 @@ export class TopicTrie<V> {
     return true
   }
 
-  /** Removes `value` from `pattern`, and frees what nothing else uses; false when it was not there. */
+  /**
+   * Removes `value` from `pattern`, and frees what nothing else uses; false when it was not there.
+   */
   remove(pattern: string, value: V): boolean {
     const id = this.#valueIds.get(value)
     if (id === undefined) return false
@@ -280,7 +297,10 @@ export class TopicTrie<V> {
     this.#resolve()
   }
 
-  /** Leads the first `count` nodes of #current, and all `#` nodes entered so far, over a segment. Returns how many are in #current then. */
+  /**
+   * Leads the first `count` nodes of #current, and all `#` nodes entered so far, over a segment.
+   * Returns how many are in #current then.
+   */
   #advance(segment: number, count: number): number {
     const nodes = this.#nodes
     const current = this.#current
@@ -360,7 +380,10 @@ export class TopicTrie<V> {
     for (let at = ENTERED; at < this.#nodes.length; at += 1 << NODE_SHIFT) this.#nodes[at] = 0
   }
 
-  /** The child of `node` by a literal segment (`step` > 0), `*` (-STAR) or `#` (-HASH); 0 when there is none. */
+  /**
+   * The child of `node` by a literal segment (`step` > 0), `*` (-STAR) or `#` (-HASH); 0 when there
+   * is none.
+   */
   #child(node: number, step: number): number {
     const at = node << NODE_SHIFT
     if (step === -STAR) return this.#nodes[at + STAR_CHILD] as number
@@ -398,7 +421,8 @@ export class TopicTrie<V> {
     const free = this.#freeNodes.pop()
     if (free !== undefined) return free
     if (this.#nodeEnd << NODE_SHIFT === this.#nodes.length) {
-      // Grows by half rather than double: on average a quarter of the array is unused instead of a third.
+      // Grows by half rather than double: on average a quarter of the array is unused instead of a
+      // third.
       const wider = new Int32Array((this.#nodeEnd + (this.#nodeEnd >> 1)) << NODE_SHIFT)
       wider.set(this.#nodes)
       this.#nodes = wider
@@ -406,7 +430,10 @@ export class TopicTrie<V> {
     return this.#nodeEnd++
   }
 
-  /** Frees the nodes at the end of `path` that have neither values nor children. `steps[i]` leads from `path[i]` to `path[i + 1]`. */
+  /**
+   * Frees the nodes at the end of `path` that have neither values nor children. `steps[i]` leads
+   * from `path[i]` to `path[i + 1]`.
+   */
   #prune(path: readonly number[], steps: readonly number[]): void {
     const nodes = this.#nodes
     for (let i = steps.length - 1; i >= 0; i--) {

@@ -12,7 +12,10 @@ import type { Subject } from './subjects.ts'
 /** Members that are about the answer, and not about what was asked for. */
 const FRAME = ['request_id', 'observed_at', 'page', 'asked', 'answered', 'known_since']
 
-/** One line for each item. @param isFiltered of a single thing, each member has a line of its own */
+/**
+ * One line for each item.
+ * @param isFiltered of a single thing, each member has a line of its own
+ */
 export function linesOf(
   answer: JsonAnswer,
   { columnsOf, rows }: Subject,

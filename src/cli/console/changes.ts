@@ -1,4 +1,7 @@
-/** `config` and `no`: every action that the node offers, as `config SUBJECT NAME ACTION`, and what takes it back. */
+/**
+ * `config` and `no`: every action that the node offers, as `config SUBJECT NAME ACTION`, and what
+ * takes it back.
+ */
 import { memberAt } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
 import {
@@ -46,8 +49,9 @@ export class Changes {
   readonly #isPreviewed: boolean
 
   /**
-   * @param isPreviewed somebody sees what an action would do before it is done. Else it has to be typed whole: whoever may do less has fewer actions,
-   * so that a beginning could mean another one
+   * @param isPreviewed somebody sees what an action would do before it is done. Else it has to be
+   *   typed whole: whoever may do less has fewer actions, so that a beginning could mean another
+   *   one
    */
   constructor(client: MonitorClient, names: LiveNames, isPreviewed: boolean) {
     this.#client = client
@@ -79,7 +83,10 @@ export class Changes {
     }
   }
 
-  /** DEBUG lines of a component of the node that is asked: its actions `log` and `restore-log` in few words. */
+  /**
+   * DEBUG lines of a component of the node that is asked: its actions `log` and `restore-log` in
+   * few words.
+   */
   debug(): Step {
     const word = (text: string, action: string, about: string, input: readonly string[]) => ({
       word: text,

@@ -1,4 +1,7 @@
-/** `mpreg console`: one prompt for what operators ask and change. With `-c` or piped input it runs a script. */
+/**
+ * `mpreg console`: one prompt for what operators ask and change. With `-c` or piped input it runs a
+ * script.
+ */
 import { createInterface } from 'node:readline'
 import { type Command, Option } from 'commander'
 import {

@@ -93,7 +93,10 @@ export class Console {
     }
   }
 
-  /** What can stand in place of the last word of a text. @throws UsageError for a word before it */
+  /**
+   * What can stand in place of the last word of a text.
+   * @throws UsageError for a word before it
+   */
   async suggestions(text: string): Promise<readonly Suggestion[]> {
     const { part, step } = await this.#stepAt(typedAt(text))
     return suggestionsFor(step, part)

@@ -1,4 +1,7 @@
-/** A line of the console as words. Blanks separate words, `;` separates commands, and a `|` between blanks begins a filter. */
+/**
+ * A line of the console as words. Blanks separate words, `;` separates commands, and a `|` between
+ * blanks begins a filter.
+ */
 import { UsageError } from '../output/outcome.ts'
 
 export interface LineWord {

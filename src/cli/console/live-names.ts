@@ -70,7 +70,10 @@ export class LiveNames {
     this.#client = client
   }
 
-  /** @param kind in the singular: `node`, `queue`, or whatever a system lists. Empty where nothing is listed */
+  /**
+   * @param kind in the singular: `node`, `queue`, or whatever a system lists. Empty where nothing
+   *   is listed
+   */
   of(kind: string): Promise<readonly string[]> {
     const known = this.#known.get(kind)
     const nowMs = performance.now()

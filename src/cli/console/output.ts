@@ -11,7 +11,10 @@ export interface OutputFilter {
   readonly isJson?: true
 }
 
-/** What can follow a `|`. @param found is called with the filter once it is complete */
+/**
+ * What can follow a `|`.
+ * @param found is called with the filter once it is complete
+ */
 export function filterStep(found: (filter: OutputFilter) => void = () => {}): Step {
   const complete = (filter: OutputFilter): Step => {
     found(filter)

@@ -1,6 +1,6 @@
 /**
- * The console at a terminal. Each line is read by a readline interface of its own: while a command runs, nothing reads
- * the terminal, so that Ctrl-C is a signal, and the command can ask questions.
+ * The console at a terminal. Each line is read by a readline interface of its own: while a command
+ * runs, nothing reads the terminal, so that Ctrl-C is a signal, and the command can ask questions.
  */
 import { createInterface, type Interface } from 'node:readline'
 import type { Console } from './console.ts'
@@ -11,7 +11,10 @@ export interface Terminal {
   readonly output: NodeJS.WritableStream
 }
 
-/** Until somebody types `exit` or Ctrl-D. @returns the exit code of the last command */
+/**
+ * Until somebody types `exit` or Ctrl-D.
+ * @returns the exit code of the last command
+ */
 export async function converse(console: Console, terminal: Terminal): Promise<number> {
   const prompt = new Prompt(console, terminal)
   let code = 0

@@ -1,4 +1,7 @@
-/** `explain`, `ping` and `audit tail`: questions that other commands of `mpreg` ask too, with the same answers. */
+/**
+ * `explain`, `ping` and `audit tail`: questions that other commands of `mpreg` ask too, with the
+ * same answers.
+ */
 import { memberAt } from '../../base/index.ts'
 import { answerFailure, bodyOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'

@@ -1,4 +1,6 @@
-/** `show`, `trace` and `watch`: what can follow them, and the question to the node that comes of it. */
+/**
+ * `show`, `trace` and `watch`: what can follow them, and the question to the node that comes of it.
+ */
 import { answerFailure, bodyOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { bodyText } from '../output/body-output.ts'
@@ -149,7 +151,10 @@ class Narrowing {
 /** Filters whose values are names of something. */
 const LISTED: ReadonlySet<string> = new Set(['cluster', 'node'])
 
-/** The last parts of a path. A queue is found by its cluster and its name. @throws UsageError */
+/**
+ * The last parts of a path. A queue is found by its cluster and its name.
+ * @throws UsageError
+ */
 async function pathOf(kind: string, name: string, names: LiveNames): Promise<string> {
   if (kind !== 'queue') return encodeURIComponent(name)
   const found = (await names.of(kind)).filter((one) => one.endsWith(`/${name}`))

@@ -1,5 +1,6 @@
 /**
- * The grammar of the console: a step says which words can follow, and what runs when nothing does. Reading a command, `?` and Tab all go by it.
+ * The grammar of the console: a step says which words can follow, and what runs when nothing does.
+ * Reading a command, `?` and Tab all go by it.
  */
 import { nearestName } from '../../telemetry/index.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
@@ -105,7 +106,10 @@ export async function suggestionsFor(step: Step, part: string): Promise<readonly
   ].filter(({ text }) => text.startsWith(part))
 }
 
-/** The word itself, or the only one that begins so. @throws UsageError where several do */
+/**
+ * The word itself, or the only one that begins so.
+ * @throws UsageError where several do
+ */
 function meantWord({ words = [] }: Step, text: string): StepWord | undefined {
   const exact = words.find(({ word }) => word === text)
   if (exact !== undefined) return exact

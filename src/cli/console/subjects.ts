@@ -1,9 +1,15 @@
-/** What `show` can show: the path that answers, what narrows it down, and the columns of its table. `json` is always the whole answer. */
+/**
+ * What `show` can show: the path that answers, what narrows it down, and the columns of its table.
+ * `json` is always the whole answer.
+ */
 
 export interface Subject {
   readonly name: string
   readonly about: string
-  /** Of the monitoring service; `{own}` is the node that is asked. Undefined: one of `parts` has to be named. */
+  /**
+   * Of the monitoring service; `{own}` is the node that is asked. Undefined: one of `parts` has to
+   * be named.
+   */
   readonly path?: string
   /** Words that lead to another path. */
   readonly parts?: Readonly<Record<string, string>>
@@ -11,13 +17,19 @@ export interface Subject {
   readonly switches?: Readonly<Record<string, readonly [parameter: string, value: string]>>
   /** Words that a value follows, with their query parameters. */
   readonly filters?: Readonly<Record<string, string>>
-  /** A name that follows at once: in place of `{own}` or as the last part of the path, or the value of a query parameter. */
+  /**
+   * A name that follows at once: in place of `{own}` or as the last part of the path, or the value
+   * of a query parameter.
+   */
   readonly named?: {
     readonly kind: string
     readonly parameter?: string
     readonly isOptional?: true
   }
-  /** Members of the answer that are lists, or rows themselves, each with a path of names. They share one table. */
+  /**
+   * Members of the answer that are lists, or rows themselves, each with a path of names. They share
+   * one table.
+   */
   readonly rows?: readonly string[]
   /** Members of a row. Those with a dot lie deeper, also in lists. */
   readonly columns?: readonly string[]

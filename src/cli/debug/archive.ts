@@ -1,6 +1,6 @@
 /**
- * Writes a compressed tar archive entry by entry. It has a temporary name until it is complete, so an unfinished archive leaves nothing
- * behind.
+ * Writes a compressed tar archive entry by entry. It has a temporary name until it is complete, so
+ * an unfinished archive leaves nothing behind.
  */
 import { once } from 'node:events'
 import { createWriteStream, openSync, renameSync, rmSync, type WriteStream } from 'node:fs'
@@ -33,12 +33,18 @@ export class Archive {
     process.on('exit', this.discard)
   }
 
-  /** Await each entry before you add the next. @throws CommandFailure if the file cannot be written */
+  /**
+   * Await each entry before you add the next.
+   * @throws CommandFailure if the file cannot be written
+   */
   add(name: string, content: Buffer): Promise<void> {
     return this.#write(tarEntry({ name, content, modifiedAt: Date.now() / 1000 }))
   }
 
-  /** Completes the archive under its final name. @throws CommandFailure if the file cannot be written */
+  /**
+   * Completes the archive under its final name.
+   * @throws CommandFailure if the file cannot be written
+   */
   async close(): Promise<void> {
     await this.#write(tarEnd())
     this.#gzip.end()
@@ -82,8 +88,8 @@ export class Archive {
 }
 
 /**
- * Opens the file at once: one that is opened by the stream could appear after an interrupted command has deleted it. Undefined: the stream tries it
- * again, and reports why it fails.
+ * Opens the file at once: one that is opened by the stream could appear after an interrupted
+ * command has deleted it. Undefined: the stream tries it again, and reports why it fails.
  */
 function opened(file: string): number | undefined {
   try {

@@ -1,7 +1,8 @@
 /**
- * `mpreg debug bundle`: writes all answers of the monitoring services into one archive, for later or for somebody else. Nodes mask secrets in
- * their settings, but not in log lines, nor in a heap snapshot (`--heap`), which contains every secret of the process. So only the owner can
- * read the archive, and should look through it before passing it on.
+ * `mpreg debug bundle`: writes all answers of the monitoring services into one archive, for later
+ * or for somebody else. Nodes mask secrets in their settings, but not in log lines, nor in a heap
+ * snapshot (`--heap`), which contains every secret of the process. So only the owner can read the
+ * archive, and should look through it before passing it on.
  */
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
@@ -30,7 +31,10 @@ interface NodeManifest {
   readonly files: BundledFile[]
 }
 
-/** A part that is missing in the archive although an option asked for it, or because it needs a token. */
+/**
+ * A part that is missing in the archive although an option asked for it, or because it needs a
+ * token.
+ */
 interface Gap {
   readonly what: string | undefined
   readonly why: string
@@ -100,7 +104,10 @@ async function nodesOf(flags: BundleFlags): Promise<readonly MonitorClient[]> {
   return nodes.map(({ client }) => client)
 }
 
-/** Requests one answer at a time. This spares a node in trouble, and keeps only one answer in memory. */
+/**
+ * Requests one answer at a time. This spares a node in trouble, and keeps only one answer in
+ * memory.
+ */
 async function collect(
   client: MonitorClient,
   flags: BundleFlags,
@@ -157,7 +164,10 @@ async function collect(
 /** Statuses of requests without a valid token, or to a node that has no token. */
 const WANTS_TOKEN: ReadonlySet<number> = new Set([401, 403])
 
-/** The lines for one node. All its refusals for lack of a token have the same reason, so they share one line. */
+/**
+ * The lines for one node. All its refusals for lack of a token have the same reason, so they share
+ * one line.
+ */
 function gapLines(gaps: readonly Gap[]): string[] {
   const [first, ...others] = gaps.filter(({ what }) => what === undefined)
   return [
@@ -176,7 +186,10 @@ function withoutHead({ message }: CommandFailure): string {
   return message.replace(/^Error: /, '')
 }
 
-/** A name that is not taken, even if case is ignored. Names that differ only in replaced characters get a number. */
+/**
+ * A name that is not taken, even if case is ignored. Names that differ only in replaced characters
+ * get a number.
+ */
 function unused(taken: Set<string>, stem: string, ending = ''): string {
   let name = `${stem}${ending}`
   for (let number = 2; taken.has(name.toLowerCase()); number++) name = `${stem}-${number}${ending}`

@@ -1,4 +1,7 @@
-/** The requests of a bundle: every path of the monitoring service, with the ids of its clusters filled in. */
+/**
+ * The requests of a bundle: every path of the monitoring service, with the ids of its clusters
+ * filled in.
+ */
 import { LOG_LINES_MAX } from '../../telemetry/index.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt, objectAt, textAt } from '../output/json-value.ts'

@@ -1,6 +1,7 @@
 /**
- * Entries of a tar archive in the ustar format (POSIX.1-1988), which every tar reads: a header block of 512 bytes, the content, padding to
- * whole blocks. An archive is its entries one after the other, and {@link tarEnd}.
+ * Entries of a tar archive in the ustar format (POSIX.1-1988), which every tar reads: a header
+ * block of 512 bytes, the content, padding to whole blocks. An archive is its entries one after the
+ * other, and {@link tarEnd}.
  */
 const BLOCK = 512
 const NAME_MAX = 100
@@ -16,7 +17,10 @@ export interface TarEntry {
   readonly modifiedAt: number
 }
 
-/** The bytes of one file. @throws RangeError for a name or content that the format cannot hold */
+/**
+ * The bytes of one file.
+ * @throws RangeError for a name or content that the format cannot hold
+ */
 export function tarEntry({ content, modifiedAt, name }: TarEntry): Buffer {
   if (content.length > SIZE_MAX)
     throw new RangeError(`${name}: ${content.length} bytes are more than a tar entry holds`)

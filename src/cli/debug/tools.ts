@@ -1,4 +1,7 @@
-/** `mpreg debug TOOL`: gives the tools of the debug suite a command line. What they find decides the exit code. */
+/**
+ * `mpreg debug TOOL`: gives the tools of the debug suite a command line. What they find decides the
+ * exit code.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   CannotJudgeError,
@@ -22,7 +25,10 @@ interface CommonFlags {
 
 const EXIT_NO_VERDICT = 2
 
-/** @param words of the command line: only the tool that they name is loaded. Without `debug` among them, all are */
+/**
+ * @param words of the command line: only the tool that they name is loaded. Without `debug` among
+ *   them, all are
+ */
 export async function declareDebugTools(debug: Command, words: readonly string[]): Promise<void> {
   for (const { aliases = [], load, name, summary } of debugTools) {
     const command = debug.command(name).description(summary)
@@ -64,7 +70,8 @@ async function run(
     const found = await tool.run(flagsOf(tool, values), { signal: interruption.signal, say })
     if (json) process.stdout.write(reportText(found.report))
     else for (const line of quiet ? found.lines.slice(-1) : found.lines) print(line)
-    // After the verdict, which may have taken hours: a file that can not be written must not cost it.
+    // After the verdict, which may have taken hours: a file that can not be written must not cost
+    // it.
     if (outputJson !== undefined) writeReport(outputJson, found.report)
     return found.exitCode
   } catch (error) {

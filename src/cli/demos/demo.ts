@@ -1,6 +1,7 @@
 /**
- * `mpreg demo`: starts small fabrics on this machine, shows what a system does, checks the results, and stops them. `tier1` shows one system
- * alone, `tier2` two nodes that share their systems, `tier3` three clusters and the loss of the one between the others.
+ * `mpreg demo`: starts small fabrics on this machine, shows what a system does, checks the results,
+ * and stops them. `tier1` shows one system alone, `tier2` two nodes that share their systems,
+ * `tier3` three clusters and the loss of the one between the others.
  */
 import type { Command } from 'commander'
 import { anyCase } from '../options/option-values.ts'

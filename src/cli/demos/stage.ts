@@ -1,4 +1,7 @@
-/** The environment of a demonstration: temporary nodes and clients, and results that are checked when they are shown. */
+/**
+ * The environment of a demonstration: temporary nodes and clients, and results that are checked
+ * when they are shown.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { type Client, connect } from '../../client-node.ts'
@@ -21,7 +24,10 @@ export class Stage {
     this.#title = title
   }
 
-  /** Starts a node on a free port of this machine. @param prepare registers its functions */
+  /**
+   * Starts a node on a free port of this machine.
+   * @param prepare registers its functions
+   */
   async node(settings: SettingsInput, prepare?: (node: Node) => void): Promise<Node> {
     const node = await createNode({
       monitoringEnabled: false,
@@ -41,7 +47,10 @@ export class Stage {
     return client
   }
 
-  /** Prints a call and its result. @throws CommandFailure if the result is not the expected one */
+  /**
+   * Prints a call and its result.
+   * @throws CommandFailure if the result is not the expected one
+   */
   shows(what: string, result: unknown, expected: unknown): void {
     say(`  ${what.padEnd(WHAT_WIDTH)} -> ${JSON.stringify(result)}`)
     if (!isDeepStrictEqual(result, expected))
@@ -50,7 +59,10 @@ export class Stage {
       )
   }
 
-  /** Repeats a request until the answer is accepted, because changes need a moment to spread. @throws CommandFailure after a while */
+  /**
+   * Repeats a request until the answer is accepted, because changes need a moment to spread.
+   * @throws CommandFailure after a while
+   */
   async until<T>(
     what: string,
     ask: () => Promise<T> | T,

@@ -1,4 +1,7 @@
-/** `mpreg client resolver-cache-stats`, `resolver-resync` and `namespace-policy`: older names of commands in `mpreg discovery`. */
+/**
+ * `mpreg client resolver-cache-stats`, `resolver-resync` and `namespace-policy`: older names of
+ * commands in `mpreg discovery`.
+ */
 import type { Command } from 'commander'
 import { addPolicyHistory, submitRules } from './policy.ts'
 import { ask, asking, type Flags, resync } from './queries.ts'

@@ -1,4 +1,7 @@
-/** `mpreg discovery policy`: the namespace rules of a node, read, checked and replaced. What the node exports can be edited and applied. */
+/**
+ * `mpreg discovery policy`: the namespace rules of a node, read, checked and replaced. What the
+ * node exports can be edited and applied.
+ */
 import type { Command } from 'commander'
 import { isObject, type JsonObject } from '../../base/index.ts'
 import { parseJsonText, readTextFileSync } from '../../files/index.ts'
@@ -75,7 +78,8 @@ export function submitRules(
 const MEMBERS = ['rules', 'enabled', 'default_allow', 'generated_at', 'rule_count']
 
 /**
- * For the node, a request without rules keeps the current ones, and unknown members are ignored. In a file, both are mistakes.
+ * For the node, a request without rules keeps the current ones, and unknown members are ignored. In
+ * a file, both are mistakes.
  * @throws CommandFailure
  */
 function requestIn(file: string, takesOneRule: boolean): JsonObject {

@@ -1,6 +1,7 @@
 /**
- * `mpreg discovery query`, `summary`, `cluster-map` and others: they ask the node itself, not its monitoring service. If the node lacks a part
- * of discovery, the command prints its error, names the command that lists its parts, and fails.
+ * `mpreg discovery query`, `summary`, `cluster-map` and others: they ask the node itself, not its
+ * monitoring service. If the node lacks a part of discovery, the command prints its error, names
+ * the command that lists its parts, and fails.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { memberAt } from '../../base/index.ts'
@@ -238,7 +239,10 @@ export function ask(flags: Flags, fun: string, request: Answers): Promise<void> 
   )
 }
 
-/** @throws as {@link withClient} does. If the node has no such function, the error names the command that shows more */
+/**
+ * @throws as {@link withClient} does. If the node has no such function, the error names the command
+ *   that shows more
+ */
 export function asked(
   flags: Flags,
   use: (client: Client) => Promise<void>,

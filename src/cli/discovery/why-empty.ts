@@ -12,7 +12,9 @@ export async function whyEmpty(
   request: JsonObject,
   query: (request: JsonObject) => Promise<unknown>,
 ): Promise<string | undefined> {
-  /** The first entry of the query with some fields changed. If the node refuses it, there is none. */
+  /**
+   * The first entry of the query with some fields changed. If the node refuses it, there is none.
+   */
   async function first(changed: JsonObject): Promise<unknown> {
     try {
       return listAt(

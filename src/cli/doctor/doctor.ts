@@ -1,6 +1,6 @@
 /**
- * `mpreg doctor`: the problems that the named node knows, as its dashboard shows them, and what the facts of all nodes show besides. doctor-report.ts
- * prints that.
+ * `mpreg doctor`: the problems that the named node knows, as its dashboard shows them, and what the
+ * facts of all nodes show besides. doctor-report.ts prints that.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -104,8 +104,9 @@ interface Examined {
 }
 
 /**
- * Other nodes may still list a node that has just ended as alive. Then only its monitoring seems to be missing. A second look finds out
- * whether the node is gone too. A node that did not answer in time may do so then, and knows itself what held it up.
+ * Other nodes may still list a node that has just ended as alive. Then only its monitoring seems to
+ * be missing. A second look finds out whether the node is gone too. A node that did not answer in
+ * time may do so then, and knows itself what held it up.
  */
 async function look(flags: DoctorFlags): Promise<Examined> {
   const first = await lookOnce(flags)
@@ -161,7 +162,10 @@ function namedNode({ nodes }: FabricWalk, flags: DoctorFlags): NamedNode {
   }
 }
 
-/** @throws UsageError where no node has answered, and one would with another token: so little says nothing about the fabric */
+/**
+ * @throws UsageError where no node has answered, and one would with another token: so little says
+ *   nothing about the fabric
+ */
 function refuseWithoutToken({ nodes, unreachable }: FabricWalk, flags: DoctorFlags): void {
   const first = unreachable.find(needsToken)
   if (nodes.length > 0 || first === undefined) return
@@ -172,7 +176,10 @@ function refuseWithoutToken({ nodes, unreachable }: FabricWalk, flags: DoctorFla
   )
 }
 
-/** Whether all nodes were asked themselves, and none has started so lately that it does not know the others or its own state. */
+/**
+ * Whether all nodes were asked themselves, and none has started so lately that it does not know the
+ * others or its own state.
+ */
 function isExamined({ nodes, unmonitored, unreachable }: FabricWalk): boolean {
   return (
     unmonitored.length + unreachable.length === 0 &&

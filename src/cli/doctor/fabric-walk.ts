@@ -1,9 +1,10 @@
 /**
- * Visits the nodes of a fabric through their monitoring services. It asks each node for its facts, and goes on to the peers that these list. It
- * asks nodes in parallel, each once, and records those that do not answer.
+ * Visits the nodes of a fabric through their monitoring services. It asks each node for its facts,
+ * and goes on to the peers that these list. It asks nodes in parallel, each once, and records those
+ * that do not answer.
  *
- * It sends the token only to the nodes that the operator named. Others are found through answers of nodes, which could list any address, so they
- * get the token only on request.
+ * It sends the token only to the nodes that the operator named. Others are found through answers of
+ * nodes, which could list any address, so they get the token only on request.
  */
 import { comparableNodeUrl } from '../../base/index.ts'
 import { systemDoctors } from '../../node/definitions.ts'
@@ -193,7 +194,10 @@ async function factsOf(
   }
 }
 
-/** What a node of the Python implementation reports, which measures its health and has no diagnosis; undefined for anything else. */
+/**
+ * What a node of the Python implementation reports, which measures its health and has no diagnosis;
+ * undefined for anything else.
+ */
 async function pythonNode(
   client: MonitorClient,
   signal: AbortSignal | undefined,

@@ -1,4 +1,7 @@
-/** What the node that was named knows of its fabric: the list that its dashboard shows, and of how many nodes it is not known yet. */
+/**
+ * What the node that was named knows of its fabric: the list that its dashboard shows, and of how
+ * many nodes it is not known yet.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { comparedFindings } from '../../telemetry/index.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
@@ -11,13 +14,16 @@ export interface KnownProblems {
   readonly pending: number
 }
 
-/** A node looks at itself for the first time five seconds after its start, and asks the others then. */
+/**
+ * A node looks at itself for the first time five seconds after its start, and asks the others then.
+ */
 const PATIENCE_MS = 8_000
 const PAUSE_MS = 500
 
 /**
  * Undefined: the node keeps no such list.
- * @param isPatient wait a few seconds where nothing is wrong as far as the node knows, and it does not know all
+ * @param isPatient wait a few seconds where nothing is wrong as far as the node knows, and it does
+ *   not know all
  */
 export async function knownProblems(
   client: MonitorClient,

@@ -1,4 +1,7 @@
-/** Planned work, as the node that was named knows it: also for faults that only the facts of several nodes show. */
+/**
+ * Planned work, as the node that was named knows it: also for faults that only the facts of several
+ * nodes show.
+ */
 import { type Finding, silenceOf } from '../../telemetry/index.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'

@@ -1,4 +1,7 @@
-/** What `mpreg doctor` prints: whether all is well, and if not, each fault with its evidence, what to do, and the next command. */
+/**
+ * What `mpreg doctor` prints: whether all is well, and if not, each fault with its evidence, what
+ * to do, and the next command.
+ */
 import type { ComparedFindings, Finding } from '../../telemetry/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
@@ -15,14 +18,20 @@ const NAMED_MAX = 5
 export interface Report {
   readonly walk: FabricWalk
   readonly compared: ComparedFindings
-  /** Nodes that have not reported to the named one yet whether something is wrong. Undefined: it does not say. */
+  /**
+   * Nodes that have not reported to the named one yet whether something is wrong. Undefined: it
+   * does not say.
+   */
   readonly pending: number | undefined
   readonly format: NonNullable<FormatFlags['format']>
   readonly named: NamedText
   readonly completed: NextCommand
 }
 
-/** First what the named node knows too, with the ids of its problems; then what only the facts of several nodes show. */
+/**
+ * First what the named node knows too, with the ids of its problems; then what only the facts of
+ * several nodes show.
+ */
 export function printReport({
   compared: { known, others },
   completed,
@@ -65,7 +74,10 @@ export function printReport({
   process.stdout.write(`${isCompact ? '' : '\n'}${second.join(separator)}\n`)
 }
 
-/** Nodes that were not asked themselves, because they want the token. What they report to the named node counts if that has heard all of them. */
+/**
+ * Nodes that were not asked themselves, because they want the token. What they report to the named
+ * node counts if that has heard all of them.
+ */
 function withoutToken({ unreachable }: FabricWalk): readonly string[] {
   return unreachable
     .filter(({ needs_token }) => needs_token === true)
@@ -107,7 +119,10 @@ function someOf(nodeIds: readonly string[]): string {
   return `${nodeIds.slice(0, NAMED_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-/** `info` findings may be a caller's typing error, and what is silenced is planned work: they are printed, but are no fault. */
+/**
+ * `info` findings may be a caller's typing error, and what is silenced is planned work: they are
+ * printed, but are no fault.
+ */
 export function isHealthy(findings: readonly Finding[]): boolean {
   return findings.every(({ severity, silenced }) => severity === 'info' || silenced !== undefined)
 }

@@ -1,6 +1,7 @@
 /**
- * Finds clusters through the discovery back ends of a configuration, and in its list of clusters. Without a configuration, it reads a file
- * shared by all users of this machine, and asks DNS. If a back end fails, it reports the error and skips the back end.
+ * Finds clusters through the discovery back ends of a configuration, and in its list of clusters.
+ * Without a configuration, it reads a file shared by all users of this machine, and asks DNS. If a
+ * back end fails, it reports the error and skips the back end.
  */
 
 import { tmpdir } from 'node:os'

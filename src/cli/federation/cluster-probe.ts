@@ -1,6 +1,6 @@
 /**
- * Checks a cluster: connects to its server, asks for its nodes, and asks its monitoring service, if known, for its health. Every number is
- * measured or received.
+ * Checks a cluster: connects to its server, asks for its nodes, and asks its monitoring service, if
+ * known, for its health. Every number is measured or received.
  */
 import { type Client, connect } from '../../client-node.ts'
 import { MonitorClient } from '../monitoring/client.ts'

@@ -1,6 +1,6 @@
 /**
- * Commands for federation configurations: `discover`, `auto-discovery`, `generate-config`, `validate-config`, `deploy`, `config`.
- * `MPREG_FEDERATION_CONFIG` can name the configuration.
+ * Commands for federation configurations: `discover`, `auto-discovery`, `generate-config`,
+ * `validate-config`, `deploy`, `config`. `MPREG_FEDERATION_CONFIG` can name the configuration.
  */
 import { writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -197,7 +197,10 @@ function printClusters(clusters: readonly object[], format: Format): void {
   }
 }
 
-/** Prints every check. With `whole`, placeholders are errors too. @throws CommandFailure when a check has failed */
+/**
+ * Prints every check. With `whole`, placeholders are errors too.
+ * @throws CommandFailure when a check has failed
+ */
 function validated(file: string, { whole }: { readonly whole: boolean }): JsonObject {
   remark('🔍', `Validating configuration: ${file}`)
   const { text, value: config } = read(file)
@@ -226,7 +229,10 @@ function verdictText(verdict: Check['verdict']): string {
     : { passed: 'ok', failed: 'FAILED', warning: 'warning' }[verdict]
 }
 
-/** Registers every cluster that can be reached. @throws CommandFailure if any failed */
+/**
+ * Registers every cluster that can be reached.
+ * @throws CommandFailure if any failed
+ */
 async function deploy(config: JsonObject, flags: DeployFlags): Promise<void> {
   const resilience = memberAt(config, 'federation', 'resilience', 'enabled') !== false
   const candidates = await Promise.all(

@@ -1,4 +1,7 @@
-/** Commands for the clusters that this user has registered: `register`, `unregister`, `topology`, `health`, `metrics`, `cleanup`. */
+/**
+ * Commands for the clusters that this user has registered: `register`, `unregister`, `topology`,
+ * `health`, `metrics`, `cleanup`.
+ */
 import { type Command, Option } from 'commander'
 import type { JsonObject } from '../../base/index.ts'
 import { MonitorClient } from '../monitoring/client.ts'
@@ -198,7 +201,10 @@ async function watchRegistry(
   })
 }
 
-/** Checks that a cluster answers, and has the expected id. @throws CommandFailure */
+/**
+ * Checks that a cluster answers, and has the expected id.
+ * @throws CommandFailure
+ */
 export async function verify(
   cluster: RegisteredCluster,
   timeoutSeconds: number,

@@ -1,9 +1,11 @@
 /**
  * The clusters this user has registered, kept in a file between commands.
  *
- * A change replaces the file in one step, so readers see it before or after a change, never in between. Writers take turns with a lock file
- * beside it, or one of two parallel changes would be lost. If the holder of a lock has died, another writer takes the lock over. Two writers
- * that do so at once can briefly remove a live lock. Each lock therefore names its holder, and a holder checks it before it writes.
+ * A change replaces the file in one step, so readers see it before or after a change, never in
+ * between. Writers take turns with a lock file beside it, or one of two parallel changes would be
+ * lost. If the holder of a lock has died, another writer takes the lock over. Two writers that do
+ * so at once can briefly remove a live lock. Each lock therefore names its holder, and a holder
+ * checks it before it writes.
  */
 import { randomUUID } from 'node:crypto'
 import {
@@ -74,7 +76,10 @@ export function registryPath(given: string | undefined): string {
   return join(directory, 'mpreg', 'registry.json')
 }
 
-/** All registered clusters by id; none when there is no file yet. @throws RegistryError */
+/**
+ * All registered clusters by id; none when there is no file yet.
+ * @throws RegistryError
+ */
 export function readRegistry(file: string): Clusters {
   let text: string
   try {
@@ -87,7 +92,10 @@ export function readRegistry(file: string): Clusters {
   return parseRegistry(file, text)
 }
 
-/** Applies a change that nobody else's change can get lost by. Returns the clusters before it. @throws RegistryError */
+/**
+ * Applies a change that nobody else's change can get lost by. Returns the clusters before it.
+ * @throws RegistryError
+ */
 export async function changeRegistry(
   file: string,
   change: (clusters: Clusters) => Clusters,
@@ -190,7 +198,10 @@ async function lock(file: string): Promise<HeldLock> {
   const lockFile = `${file}.lock`
   const id = randomUUID()
   const own = `${lockFile}.${id}`
-  /** Of this lock and no other: the process may come back to the file, and its number to another process. */
+  /**
+   * Of this lock and no other: the process may come back to the file, and its number to another
+   * process.
+   */
   const content = `${process.pid} ${id}`
   const deadline = performance.now() + LOCK_PATIENCE_MS
   try {
@@ -233,8 +244,9 @@ function taken(own: string, lockFile: string): boolean {
 }
 
 /**
- * Renamed first, which only one of those who notice can do; a lock that came in the meantime is put back. Where yet another has come in
- * between it cannot be, and its holder finds out before it writes.
+ * Renamed first, which only one of those who notice can do; a lock that came in the meantime is put
+ * back. Where yet another has come in between it cannot be, and its holder finds out before it
+ * writes.
  */
 function breakDeadLock(lockFile: string): void {
   const content = contentOf(lockFile)

@@ -1,4 +1,7 @@
-/** Templates of the federation configuration: a starting point that is valid but for the ports, which nobody can guess. */
+/**
+ * Templates of the federation configuration: a starting point that is valid but for the ports,
+ * which nobody can guess.
+ */
 import type { JsonObject } from '../../base/index.ts'
 
 export const templateNames = ['basic', 'production', 'development'] as const

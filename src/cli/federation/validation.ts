@@ -1,6 +1,6 @@
 /**
- * Checks a federation configuration. Every check leaves a row, passed or not; one that fails makes the configuration invalid, a warning
- * does not.
+ * Checks a federation configuration. Every check leaves a row, passed or not; one that fails makes
+ * the configuration invalid, a warning does not.
  */
 import { isObject, type JsonObject, memberAt } from '../../base/index.ts'
 import { namesAt } from '../output/json-value.ts'
@@ -93,7 +93,10 @@ function checkCluster(cluster: unknown, index: number): Check[] {
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
 const isNumber = (value: unknown): boolean => typeof value === 'number'
 
-/** What is read elsewhere, each with what it must be: `"false"` would be taken for true, and a text for an empty list. */
+/**
+ * What is read elsewhere, each with what it must be: `"false"` would be taken for true, and a text
+ * for an empty list.
+ */
 const optionalFields: readonly (readonly [
   path: readonly string[],
   expected: string,
@@ -140,7 +143,10 @@ function clustersOf({ clusters }: JsonObject): readonly unknown[] {
   return Array.isArray(clusters) ? clusters : []
 }
 
-/** The port has to be filled in before a template is of use, and until then it is valid as a template. */
+/**
+ * The port has to be filled in before a template is of use, and until then it is valid as a
+ * template.
+ */
 function checkUrl(what: string, value: string): Check[] {
   if (value.includes(PLACEHOLDER))
     return [warning(`${what} still has the placeholder ${PLACEHOLDER}`)]

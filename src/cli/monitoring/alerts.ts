@@ -1,4 +1,6 @@
-/** `mpreg monitor alerts` and `acknowledge`: lists current and past alerts, and acknowledges them. */
+/**
+ * `mpreg monitor alerts` and `acknowledge`: lists current and past alerts, and acknowledges them.
+ */
 import type { Command } from 'commander'
 import { isObject, type JsonObject } from '../../base/index.ts'
 import { ALERT_LASTING_SECONDS, commands, figureText } from '../../telemetry/index.ts'

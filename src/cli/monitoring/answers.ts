@@ -1,4 +1,7 @@
-/** What a command does with the answer of a monitoring service: print it, and end with a failure if it is an error answer. */
+/**
+ * What a command does with the answer of a monitoring service: print it, and end with a failure if
+ * it is an error answer.
+ */
 import { memberAt } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
 import { type Format, printBody } from '../output/body-output.ts'
@@ -14,7 +17,10 @@ export function queryOf(
   return new URLSearchParams(given.map(([name, value]): [string, string] => [name, `${value}`]))
 }
 
-/** Asks, prints, and fails after printing where the status is not 200. @throws CommandFailure */
+/**
+ * Asks, prints, and fails after printing where the status is not 200.
+ * @throws CommandFailure
+ */
 export async function showAnswer(
   client: MonitorClient,
   path: string,
@@ -26,14 +32,20 @@ export async function showAnswer(
   if (answer.status !== 200) throw answerFailure(answer)
 }
 
-/** Asks for the body of a successful answer. @throws CommandFailure for any other */
+/**
+ * Asks for the body of a successful answer.
+ * @throws CommandFailure for any other
+ */
 export async function bodyOf(client: MonitorClient, path: string): Promise<JsonAnswer['body']> {
   const answer = await client.getJson(path)
   if (answer.status !== 200) throw answerFailure(answer)
   return answer.body
 }
 
-/** What `/mgmt/v1/whoami` says. @throws CommandFailure where nothing can be changed through this node */
+/**
+ * What `/mgmt/v1/whoami` says.
+ * @throws CommandFailure where nothing can be changed through this node
+ */
 export async function requireChanges(client: MonitorClient): Promise<JsonAnswer['body']> {
   const who = await bodyOf(client, '/mgmt/v1/whoami')
   if (memberAt(who, 'changes_enabled') === true) return who
@@ -94,5 +106,8 @@ export function answerFailure({ body, status, url }: JsonAnswer): AnswerFailure 
   )
 }
 
-/** How the web server of Python nodes answers unknown paths. Nodes of this implementation answer with JSON. */
+/**
+ * How the web server of Python nodes answers unknown paths. Nodes of this implementation answer
+ * with JSON.
+ */
 const PYTHON_NOT_FOUND = '404: Not Found'

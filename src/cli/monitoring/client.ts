@@ -1,9 +1,10 @@
 /**
  * A client for the monitoring service of one node.
  *
- * It uses node:http instead of fetch. fetch refuses some ports that a node may listen on (10080, 6000, …), and a command with one request
- * should not load a whole HTTP stack. An answer with an error status is returned like any other. Errors are thrown only where there is no
- * valid answer; they say which URL, what happened and what to do.
+ * It uses node:http instead of fetch. fetch refuses some ports that a node may listen on (10080,
+ * 6000, …), and a command with one request should not load a whole HTTP stack. An answer with an
+ * error status is returned like any other. Errors are thrown only where there is no valid answer;
+ * they say which URL, what happened and what to do.
  */
 import { parsedObject } from '../../base/index.ts'
 import { CommandFailure } from '../output/outcome.ts'
@@ -108,7 +109,10 @@ export class MonitorClient {
   readonly #timeoutMs: number
   readonly #signal: AbortSignal | undefined
 
-  /** @param init `url` may have a trailing slash, and a path before the endpoints. `token`: bearer token to send. `signal` ends all requests */
+  /**
+   * @param init `url` may have a trailing slash, and a path before the endpoints. `token`: bearer
+   *   token to send. `signal` ends all requests
+   */
   constructor(init: {
     readonly url: string
     readonly token?: string | undefined
@@ -121,7 +125,10 @@ export class MonitorClient {
     this.#signal = init.signal
   }
 
-  /** The same client with another patience. @param changes `signal` ends all requests */
+  /**
+   * The same client with another patience.
+   * @param changes `signal` ends all requests
+   */
   with(changes: { readonly signal?: AbortSignal; readonly timeoutMs?: number }): MonitorClient {
     const { url } = this
     return new MonitorClient({ url, token: this.#token, timeoutMs: this.#timeoutMs, ...changes })
@@ -156,14 +163,18 @@ export class MonitorClient {
   }
 
   /**
-   * The same for an endpoint that answers with an object. Some nodes answer an unknown path with plain text, which becomes an error body.
+   * The same for an endpoint that answers with an object. Some nodes answer an unknown path with
+   * plain text, which becomes an error body.
    * @throws as {@link get}
    */
   async getJson(path: string, options?: GetOptions): Promise<JsonAnswer> {
     return asJson(await this.get(path, options))
   }
 
-  /** Requests a change. @throws as {@link get} */
+  /**
+   * Requests a change.
+   * @throws as {@link get}
+   */
   async postJson(path: string, body: object, headers?: GetOptions['headers']): Promise<JsonAnswer> {
     return asJson(await this.get(path, { headers }, JSON.stringify(body)))
   }
@@ -225,7 +236,10 @@ function exchange(
   })
 }
 
-/** An answer read as an object; the plain text of a failure becomes an error body. @throws MonitorAnswerError */
+/**
+ * An answer read as an object; the plain text of a failure becomes an error body.
+ * @throws MonitorAnswerError
+ */
 export function asJson({ bytes, latencyMs, status, url }: MonitorAnswer): JsonAnswer {
   const text = bytes.toString('utf8')
   const body = parsedObject(text)

@@ -31,7 +31,8 @@ export function declareDashboard(command: Command): void {
 }
 
 /**
- * An address with a code that the node gives for the token. Undefined: without a token, and where the node has none to compare it with.
+ * An address with a code that the node gives for the token. Undefined: without a token, and where
+ * the node has none to compare it with.
  * @throws CommandFailure where there is no dashboard, or the token is wrong
  */
 async function signInAddress(

@@ -1,4 +1,7 @@
-/** `mpreg monitor log` and `log-lines`: level, debug scopes and latest lines of the log of a running node. */
+/**
+ * `mpreg monitor log` and `log-lines`: level, debug scopes and latest lines of the log of a running
+ * node.
+ */
 import type { Command } from 'commander'
 import { LOG_LINES_MAX, logLevels } from '../../telemetry/index.ts'
 import {
@@ -96,7 +99,10 @@ export function addLogCommands(monitor: Command): void {
     })
 }
 
-/** Nodes of earlier versions would keep the change until they restart. @throws CommandFailure */
+/**
+ * Nodes of earlier versions would keep the change until they restart.
+ * @throws CommandFailure
+ */
 async function requireEnd(client: MonitorClient): Promise<void> {
   const { log } = (await bodyOf(client, '/log')) as { readonly log?: object }
   if (log === undefined || !('until' in log))

@@ -1,4 +1,6 @@
-/** `mpreg node restart`: has the supervisor of a node start it again, and waits until it is back. */
+/**
+ * `mpreg node restart`: has the supervisor of a node start it again, and waits until it is back.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { asSentence } from '../../telemetry/index.ts'
@@ -58,7 +60,10 @@ export function addRestartCommand(node: Command): void {
     })
 }
 
-/** The node that is asked may be the one that is away. @param before when it had started, Unix seconds */
+/**
+ * The node that is asked may be the one that is away.
+ * @param before when it had started, Unix seconds
+ */
 async function isBack(
   client: MonitorClient,
   id: string,

@@ -1,4 +1,7 @@
-/** `mpreg node`: takes a node out of service while it runs, waits until it can stop without loss, takes it back, and asks whether it is ready. */
+/**
+ * `mpreg node`: takes a node out of service while it runs, waits until it can stop without loss,
+ * takes it back, and asks whether it is ready.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { memberAt } from '../../base/index.ts'
@@ -96,7 +99,10 @@ interface Ordered {
   readonly title: string
 }
 
-/** Asks until the node can take work, or for `waitMs`. @throws CommandFailure with the reason why it can not */
+/**
+ * Asks until the node can take work, or for `waitMs`.
+ * @throws CommandFailure with the reason why it can not
+ */
 async function untilReady(client: MonitorClient, waitMs: number): Promise<void> {
   const untilMs = performance.now() + waitMs
   for (;;) {
@@ -131,7 +137,10 @@ async function order(
   }
 }
 
-/** Waits until nothing is left. @returns what is left after the time, in words */
+/**
+ * Waits until nothing is left.
+ * @returns what is left after the time, in words
+ */
 async function idle(client: MonitorClient, id: string, graceMs: number): Promise<string> {
   const untilMs = performance.now() + graceMs
   let said = ''

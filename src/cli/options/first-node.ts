@@ -1,8 +1,14 @@
-/** Several addresses, of which one is enough: so a script on a timer also runs while one node is down. */
+/**
+ * Several addresses, of which one is enough: so a script on a timer also runs while one node is
+ * down.
+ */
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 
-/** @param urls one, or several with commas between them. @throws UsageError for what is no URL of a node */
+/**
+ * @param urls one, or several with commas between them.
+ * @throws UsageError for what is no URL of a node
+ */
 export function nodeUrls(urls: string): readonly string[] {
   const all = urls.split(',').map((url) => url.trim())
   const wrong = all.find((url) => !/^(?:ws|tcp)s?:\/\/./i.test(url))
@@ -15,7 +21,8 @@ export function nodeUrls(urls: string): readonly string[] {
 
 /**
  * Asks one node after the other until one answers.
- * @param urls as {@link nodeUrls} takes them. @throws UsageError, and what `ask` throws
+ * @param urls as {@link nodeUrls} takes them.
+ * @throws UsageError, and what `ask` throws
  */
 export async function firstNode<T>(urls: string, ask: (url: string) => Promise<T>): Promise<T> {
   const failures: Error[] = []
@@ -29,7 +36,10 @@ export async function firstNode<T>(urls: string, ask: (url: string) => Promise<T
   throw noneAnswers(failures)
 }
 
-/** Asks all nodes at once: the others know what is wrong with one that does not answer. @throws like {@link firstNode} if none answers */
+/**
+ * Asks all nodes at once: the others know what is wrong with one that does not answer.
+ * @throws like {@link firstNode} if none answers
+ */
 export async function thoseThatAnswer<T>(
   urls: readonly string[],
   ask: (url: string) => Promise<T>,

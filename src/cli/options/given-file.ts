@@ -2,7 +2,10 @@
 import { FileError, readTextFileSync } from '../../files/index.ts'
 import { UsageError } from '../output/outcome.ts'
 
-/** @param what stands before its name in the error. @throws UsageError when it can not be read */
+/**
+ * @param what stands before its name in the error.
+ * @throws UsageError when it can not be read
+ */
 export function textOfGivenFile(file: string, what = 'File'): string {
   try {
     return readTextFileSync(file)

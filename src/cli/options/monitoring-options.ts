@@ -38,7 +38,10 @@ export function serviceOptions(command: Command): Command {
   )
 }
 
-/** Options of a command that asks several nodes. `timeoutSeconds` is the longest wait for each of them. */
+/**
+ * Options of a command that asks several nodes. `timeoutSeconds` is the longest wait for each of
+ * them.
+ */
 export function severalMonitoringOptions(command: Command, timeoutSeconds: number): Command {
   return credentialOptions(
     command
@@ -62,7 +65,10 @@ export function monitoringUrls({ url = [] }: SeveralMonitoringFlags): readonly s
   return url.length === 0 ? [monitoringUrl(undefined)] : url.map(monitoringUrl)
 }
 
-/** The token from the command line, a file or the environment. @throws UsageError */
+/**
+ * The token from the command line, a file or the environment.
+ * @throws UsageError
+ */
 export function tokenOf({
   token,
   tokenFile,
@@ -107,8 +113,8 @@ function monitoringUrl(given: string | undefined): string {
 }
 
 /**
- * Asks a node for its monitoring service, if only the node is named: by MPREG_URL, or by its own URL in `--url`. Commands with a
- * registry use the registered clusters instead.
+ * Asks a node for its monitoring service, if only the node is named: by MPREG_URL, or by its own
+ * URL in `--url`. Commands with a registry use the registered clusters instead.
  * @throws CommandFailure if the node does not answer, or has no monitoring service
  */
 export async function askNode(_command: Command, acting: Command): Promise<void> {

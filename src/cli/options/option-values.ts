@@ -1,4 +1,6 @@
-/** Parsers for the values of options. An invalid value is a usage error that says what was expected. */
+/**
+ * Parsers for the values of options. An invalid value is a usage error that says what was expected.
+ */
 import { InvalidArgumentError } from 'commander'
 import { listedNames } from '../../base/index.ts'
 
@@ -20,7 +22,10 @@ export function environmentText(name: string): string | undefined {
   return process.env[name]?.trim() || undefined
 }
 
-/** A parser of numbers. @param expected in words, for the usage error */
+/**
+ * A parser of numbers.
+ * @param expected in words, for the usage error
+ */
 export function numberParser(
   expected: string,
   isOne: (number: number) => boolean,

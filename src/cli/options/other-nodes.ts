@@ -1,4 +1,7 @@
-/** Which nodes this command line knows besides the named ones: where those do not answer, the others of their fabric know why. */
+/**
+ * Which nodes this command line knows besides the named ones: where those do not answer, the others
+ * of their fabric know why.
+ */
 import { comparableNodeUrl } from '../../base/index.ts'
 import { type RegisteredCluster, readRegistry, registryPath } from '../federation/registry-file.ts'
 import { CommandFailure } from '../output/outcome.ts'
@@ -7,7 +10,10 @@ import { environmentText } from './option-values.ts'
 /** Listed in one sentence. */
 const LISTED_MAX = 5
 
-/** From the environment, then from the registry of clusters. @param asked URLs of nodes or of their monitoring services */
+/**
+ * From the environment, then from the registry of clusters.
+ * @param asked URLs of nodes or of their monitoring services
+ */
 export function otherNodes(asked: readonly string[]): readonly string[] {
   const known = new Set(asked.map(comparableNodeUrl))
   const isNew = (url: string): boolean => url !== '' && !known.has(comparableNodeUrl(url))

@@ -1,6 +1,7 @@
 /**
- * The three output formats of an answer: `json`, the body with only its white space changed; `compact`, one line of `key=value` pairs per item;
- * `table`, for people. Nothing else goes to standard output.
+ * The three output formats of an answer: `json`, the body with only its white space changed;
+ * `compact`, one line of `key=value` pairs per item; `table`, for people. Nothing else goes to
+ * standard output.
  */
 import { Option } from 'commander'
 import {
@@ -28,7 +29,8 @@ export function formatOption(fallback: Format): Option {
 }
 
 /**
- * Prints a long body. A table shows only `fields`, unless `isWhole`; `json` and `compact` are for programs and always complete.
+ * Prints a long body. A table shows only `fields`, unless `isWhole`; `json` and `compact` are for
+ * programs and always complete.
  * @param fields paths such as `statistics.dead_letters`
  */
 export function printShort(
@@ -60,7 +62,10 @@ export function bodyText(text: string, format: Format): string {
   return (format === 'compact' ? parts.flatMap(compactLines) : parts.map(tableOf)).join('\n')
 }
 
-/** As `compact`, but each member that is no item has a line of its own: for a filter that selects lines. */
+/**
+ * As `compact`, but each member that is no item has a line of its own: for a filter that selects
+ * lines.
+ */
 export function memberLines(text: string): string {
   return partsOf(exactJson(text))
     .flatMap(({ fields = [], ...part }) => [

@@ -1,6 +1,7 @@
 /**
- * Reading and printing JSON without changing it: every number keeps the lexeme it came with, every object the order of its keys. What a terminal
- * would act on stands in strings as an escape, so that the value is the same for a program that reads it.
+ * Reading and printing JSON without changing it: every number keeps the lexeme it came with, every
+ * object the order of its keys. What a terminal would act on stands in strings as an escape, so
+ * that the value is the same for a program that reads it.
  */
 import { printableJson } from '../../base/index.ts'
 import { JsonTextError, parseJsonText } from '../../files/index.ts'
@@ -39,7 +40,10 @@ function stringEnd(text: string, start: number): number {
   return at + 1
 }
 
-/** A JSON text as values to print: a number that JavaScript would print in another way, such as 1.10 or one of 20 digits, keeps its text. */
+/**
+ * A JSON text as values to print: a number that JavaScript would print in another way, such as 1.10
+ * or one of 20 digits, keeps its text.
+ */
 export function exactJson(text: string): unknown {
   return JSON.parse(text, (_key, member: unknown, context?: { readonly source?: string }) =>
     typeof member === 'number' && context?.source !== undefined && `${member}` !== context.source
@@ -68,7 +72,11 @@ const { isRawJSON: isRawJson, rawJSON: rawJson } = JSON as unknown as {
   rawJSON(text: string): unknown
 }
 
-/** An argument as the shell gave it: JSON where it is JSON, else the text itself, as a JSON string. @throws UsageError as {@link argumentOf} @internal */
+/**
+ * An argument as the shell gave it: JSON where it is JSON, else the text itself, as a JSON string.
+ * @throws UsageError as {@link argumentOf}
+ * @internal
+ */
 export function argumentText(word: string): string {
   return argumentOf(word).text
 }
@@ -76,7 +84,8 @@ export function argumentText(word: string): string {
 /**
  * The same, and what is wrong with a text that seems to be meant as JSON.
  *
- * @throws UsageError for bytes that are not UTF-8, and for an object with a key that is there twice: one of its values would be lost
+ * @throws UsageError for bytes that are not UTF-8, and for an object with a key that is there
+ *   twice: one of its values would be lost
  */
 export function argumentOf(word: string): { readonly text: string; readonly complaint?: string } {
   // What a shell puts in from a file begins as the file does.
@@ -100,7 +109,9 @@ export function argumentOf(word: string): { readonly text: string; readonly comp
   }
 }
 
-/** What stands in the place of bytes that are no character; who means this sign writes `"\\ufffd"`. */
+/**
+ * What stands in the place of bytes that are no character; who means this sign writes `"\\ufffd"`.
+ */
 const UNREADABLE = '\ufffd'
 
 /** Comments and fences of other formats may stand before it. */

@@ -1,4 +1,7 @@
-/** Reading JSON of unknown shape: a body comes from another process, maybe of another version, so nothing in it is certain. */
+/**
+ * Reading JSON of unknown shape: a body comes from another process, maybe of another version, so
+ * nothing in it is certain.
+ */
 
 import { isObject, type JsonObject, listedNames, memberAt } from '../../base/index.ts'
 

@@ -9,7 +9,10 @@ export function printable(text: string): string {
   return shown(text, LINE_CHARACTERS_MAX)
 }
 
-/** A text with several lines, such as a stack: all but the first are indented, so that none looks like a line of this program. */
+/**
+ * A text with several lines, such as a stack: all but the first are indented, so that none looks
+ * like a line of this program.
+ */
 export function indentedLines(text: string): string[] {
   const [first = '', ...others] = text.split(/\r\n|[\r\n]/)
   return [first, ...others.map((line) => `  ${line}`)]

@@ -1,6 +1,7 @@
 /**
- * The commands that an answer leads to, so that they work as printed: with the address and the token that this command line has, unless both come from
- * the environment, which the next command has too.
+ * The commands that an answer leads to, so that they work as printed: with the address and the
+ * token that this command line has, unless both come from the environment, which the next command
+ * has too.
  */
 import type { Command } from 'commander'
 import { shellCommand } from '../../telemetry/index.ts'

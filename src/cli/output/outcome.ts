@@ -1,6 +1,6 @@
 /**
- * How a command ends: exit codes, and the output of a failure. Results go to standard output. A failure takes few lines; its stack is printed
- * only on request.
+ * How a command ends: exit codes, and the output of a failure. Results go to standard output. A
+ * failure takes few lines; its stack is printed only on request.
  */
 import { indentedLines, printable } from './lines.ts'
 
@@ -51,7 +51,10 @@ export function report(error: unknown, verbose: boolean): void {
     process.stderr.write(`${indentedLines(stack).map(printable).join('\n')}\n`)
 }
 
-/** A system error without a message still has a code, for example when several connections were refused. */
+/**
+ * A system error without a message still has a code, for example when several connections were
+ * refused.
+ */
 export function firstLine(error: unknown): string {
   const { code, message = String(error) } = error as { code?: unknown; message?: string }
   return (message || String(code ?? error)).split('\n', 1)[0] ?? ''

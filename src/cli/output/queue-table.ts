@@ -1,4 +1,7 @@
-/** What a table of queues shows: how full each is. With its options it would be too wide for a terminal. */
+/**
+ * What a table of queues shows: how full each is. With its options it would be too wide for a
+ * terminal.
+ */
 import { type Client, RpcError } from '../../client-node.ts'
 
 interface ListedQueue {
@@ -22,7 +25,10 @@ interface QueueCounts {
   readonly consumers: number
 }
 
-/** @param listed the answer of `queue_list` for the pattern. @returns the rows as JSON */
+/**
+ * @param listed the answer of `queue_list` for the pattern.
+ * @returns the rows as JSON
+ */
 export async function queueTable(client: Client, listed: string, pattern = '#'): Promise<string> {
   const counted = Map.groupBy(await countsOf(client, pattern), ({ queue_name }) => queue_name)
   const queues = (JSON.parse(listed) as readonly ListedQueue[]).map((queue) => {

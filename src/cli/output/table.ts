@@ -1,4 +1,7 @@
-/** Tables and colours for people. Colours only where standard output is a terminal; what is painted or stands in a cell is escaped here. */
+/**
+ * Tables and colours for people. Colours only where standard output is a terminal; what is painted
+ * or stands in a cell is escaped here.
+ */
 import { createRequire } from 'node:module'
 import { createColors } from 'picocolors'
 import { printable } from './lines.ts'
@@ -39,7 +42,8 @@ export function tableText({ head, rows, title }: TableContent): string {
   // Most commands draw no table, and the library is eleven modules.
   const Table: typeof import('cli-table3') = require('cli-table3')
   const table = new Table({ head: head.map(colors.bold), style: { head: [], border: [] } })
-  // The library takes minutes to draw a cell of a thousand lines. So each line is a row, and the borders between them are taken out.
+  // The library takes minutes to draw a cell of a thousand lines. So each line is a row, and the
+  // borders between them are taken out.
   const parts = rows.map(linesOfRow)
   for (const lines of parts) table.push(...lines)
   const drawn = table.toString().split('\n')
@@ -80,7 +84,10 @@ export function localTime(seconds: unknown, absent = '-'): string {
   return zonedTime(seconds, undefined, absent)
 }
 
-/** The same in a time zone such as `Europe/Berlin`; local time if this machine does not know the zone. */
+/**
+ * The same in a time zone such as `Europe/Berlin`; local time if this machine does not know the
+ * zone.
+ */
 export function zonedTime(seconds: unknown, timeZone: string | undefined, absent = '-'): string {
   if (typeof seconds !== 'number' || !Number.isFinite(seconds) || seconds <= 0) return absent
   const date = new Date(seconds * 1000)

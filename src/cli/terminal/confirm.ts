@@ -2,7 +2,10 @@ import { createInterface } from 'node:readline/promises'
 import { EXIT_FAILURE } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 
-/** Asks on the terminal. True only for a yes. @param interrupted by Ctrl-C; default: the process ends */
+/**
+ * Asks on the terminal. True only for a yes.
+ * @param interrupted by Ctrl-C; default: the process ends
+ */
 export async function confirmed(question: string, interrupted = abort): Promise<boolean> {
   const lines = createInterface({ input: process.stdin, output: process.stderr })
   lines.on('SIGINT', () => {

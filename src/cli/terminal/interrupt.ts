@@ -1,10 +1,13 @@
 /**
- * Ctrl-C in a command that has nothing to tidy up: `Aborted!`, and exit code 1. A command that ends in good order by itself, as a server or a
- * watch does, listens to the signal too, and then this stands back.
+ * Ctrl-C in a command that has nothing to tidy up: `Aborted!`, and exit code 1. A command that ends
+ * in good order by itself, as a server or a watch does, listens to the signal too, and then this
+ * stands back.
  */
 import { EXIT_FAILURE } from '../output/outcome.ts'
 
-/** What ends a process unless it listens: Ctrl-C and Ctrl-\\, the end of its terminal, and `kill`. */
+/**
+ * What ends a process unless it listens: Ctrl-C and Ctrl-\\, the end of its terminal, and `kill`.
+ */
 export const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
 
 export function abortOnInterrupt(): void {

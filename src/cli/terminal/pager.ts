@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process'
 
-/** Prints a text; one that is longer than the terminal page by page, by PAGER or `less`, where that is installed. */
+/**
+ * Prints a text; one that is longer than the terminal page by page, by PAGER or `less`, where that
+ * is installed.
+ */
 export function printPaged(text: string): void {
   const { env, stdout } = process
   const lines = text.split('\n').length

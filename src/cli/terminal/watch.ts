@@ -1,6 +1,6 @@
 /**
- * Repeats a request until Ctrl-C, or a number of times. If a poll fails, the watch prints the error and goes on, because people watch for
- * exactly such moments.
+ * Repeats a request until Ctrl-C, or a number of times. If a poll fails, the watch prints the error
+ * and goes on, because people watch for exactly such moments.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -30,7 +30,10 @@ export interface Watch {
   look(signal: AbortSignal): Promise<void>
 }
 
-/** Resolves after `count` polls or Ctrl-C. Headings go to standard error, so that programs can read the output. */
+/**
+ * Resolves after `count` polls or Ctrl-C. Headings go to standard error, so that programs can read
+ * the output.
+ */
 export async function watch(
   { count = Number.POSITIVE_INFINITY, interval }: WatchFlags,
   { clears, look, sign, title }: Watch,

@@ -21,7 +21,9 @@ export interface TopView {
   readonly undiagnosed?: readonly string[]
   /** How many nodes are known whose monitoring service is not. */
   readonly unmonitored: number
-  /** What people have said about the problems of nodes, by their URLs: `silenced`. Default: nothing. */
+  /**
+   * What people have said about the problems of nodes, by their URLs: `silenced`. Default: nothing.
+   */
   readonly marks?: ReadonlyMap<string, string>
 }
 
@@ -86,7 +88,9 @@ function healthOf(health: unknown): string | undefined {
   return textAt(health, 'health_summary', 'overall', 'status')
 }
 
-/** Lines no longer than `width`, and no more than `height` of them; what does not fit is counted. */
+/**
+ * Lines no longer than `width`, and no more than `height` of them; what does not fit is counted.
+ */
 export function topFrame(
   view: TopView,
   { height, width }: FrameSize,
@@ -159,7 +163,10 @@ function headline({ nodes, takenAt, unmonitored, unreachable }: TopView): string
   return `mpreg top  ${time}  nodes ${nodes.length}  clusters ${clusters}${missing.length > 0 ? `  ${missing.join('  ')}` : ''}`
 }
 
-/** Sums over all nodes, and the worst value of what cannot be summed. Nodes without a value are left out. */
+/**
+ * Sums over all nodes, and the worst value of what cannot be summed. Nodes without a value are left
+ * out.
+ */
 function totals({ nodes }: TopView): string {
   const of = (system: string, field: string) =>
     nodes

@@ -1,6 +1,7 @@
 /**
- * The terminal while a live picture is on it. It draws on the alternate screen, so that what was there before comes back, and whatever
- * ends the picture - a key, a signal, a failure - leaves the terminal as it was.
+ * The terminal while a live picture is on it. It draws on the alternate screen, so that what was
+ * there before comes back, and whatever ends the picture - a key, a signal, a failure - leaves the
+ * terminal as it was.
  */
 const ENTER = '\x1b[?1049h\x1b[?25l'
 const LEAVE = '\x1b[?25h\x1b[?1049l'

@@ -106,7 +106,10 @@ async function look(
   }
 }
 
-/** Of nodes that need nobody: each of their problems is silenced, or acknowledged. By what one node knows, as all of them do. */
+/**
+ * Of nodes that need nobody: each of their problems is silenced, or acknowledged. By what one node
+ * knows, as all of them do.
+ */
 async function marksOf(
   { nodes: [first] }: FabricWalk,
   signal: AbortSignal | undefined,

@@ -1,4 +1,7 @@
-/** The processes of `npm start`: one for each node. What they keep on disk is removed when this process ends. */
+/**
+ * The processes of `npm start`: one for each node. What they keep on disk is removed when this
+ * process ends.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** One node of the fabric that `npm start` runs, in a process of its own: `node.ts NAME DIRECTORY [SEED_URL]`. Ends with the process that started it. */
+/**
+ * One node of the fabric that `npm start` runs, in a process of its own: `node.ts NAME DIRECTORY
+ * [SEED_URL]`. Ends with the process that started it.
+ */
 import { createNode } from '../../node/index.ts'
 import { tourChapters } from '../commands.ts'
 import { EXIT_FAILURE, report } from '../output/outcome.ts'
@@ -21,7 +24,8 @@ try {
     peers: seed === undefined ? [] : [seed],
     gossipInterval: GOSSIP_INTERVAL_SECONDS,
   }
-  // The tour kills nodes on purpose, and the others log that. Their lines are in the dashboard, not between those of the tour.
+  // The tour kills nodes on purpose, and the others log that. Their lines are in the dashboard, not
+  // between those of the tour.
   const node = await createNode(settings, { logSink: () => {} })
   registerSamples(node, name)
   const stop = () =>

@@ -1,4 +1,7 @@
-/** The functions of the nodes that `npm start` runs, by the node that offers them: one for each thing a function can be. */
+/**
+ * The functions of the nodes that `npm start` runs, by the node that offers them: one for each
+ * thing a function can be.
+ */
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Node } from '../../node/index.ts'

@@ -1,6 +1,6 @@
 /**
- * The tour of `npm start`: starts the nodes, shows through one client what they do together, and ends with what people can try themselves.
- * Everything goes to standard output.
+ * The tour of `npm start`: starts the nodes, shows through one client what they do together, and
+ * ends with what people can try themselves. Everything goes to standard output.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createColors } from 'picocolors'
@@ -16,7 +16,9 @@ import type { TourNodeReady } from './node.ts'
 const colors = createColors(isDecorated(process.stdout))
 /** Width of the left column, which shows the call. */
 const WHAT_WIDTH = 36
-/** Longest wait for the fabric to agree on something: a second or two, unless the machine is busy. */
+/**
+ * Longest wait for the fabric to agree on something: a second or two, unless the machine is busy.
+ */
 const PATIENCE_MS = 120_000
 const LOOK_AGAIN_MS = 50
 

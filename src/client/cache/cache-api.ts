@@ -11,10 +11,11 @@ export type CacheKey = string | (Omit<CacheKeyParts, 'version'> & { readonly ver
 
 export interface CacheOptions {
   /**
-   * `eventual` (default): the node that is asked, then others. `weak`: that node only. `strong`: the node that decides about the key, which has the
-   * latest value or none.
+   * `eventual` (default): the node that is asked, then others. `weak`: that node only. `strong`:
+   * the node that decides about the key, which has the latest value or none.
    *
-   * `putIfAbsent`, `replace`, `extend` and structures such as counters are done by one node for each key, unless this is `weak`.
+   * `putIfAbsent`, `replace`, `extend` and structures such as counters are done by one node for
+   * each key, unless this is `weak`.
    */
   readonly consistency?: 'eventual' | 'weak' | 'strong' | undefined
   /** How old a copy from another node may be. Default 300. */
@@ -36,14 +37,20 @@ export interface CachePutOptions extends CacheOptions {
   readonly replicas?: number | undefined
 }
 
-/** Methods reject with `OperationRefusedError` when the cache refuses, with `CommandNotFoundError` when the node has none, and as `call` does. */
+/**
+ * Methods reject with `OperationRefusedError` when the cache refuses, with `CommandNotFoundError`
+ * when the node has none, and as `call` does.
+ */
 export interface ClientCache {
   /** Undefined: there is no such entry. */
   get<T = unknown>(key: CacheKey, options?: CacheOptions): Promise<T | undefined>
   put(key: CacheKey, value: unknown, options?: CachePutOptions): Promise<void>
   /** Stores the value if there is none. True: it was stored. */
   putIfAbsent(key: CacheKey, value: unknown, options?: CachePutOptions): Promise<boolean>
-  /** Stores the value if the present one equals `expected`. A missing one equals null, and null as new value deletes. True: it was stored. */
+  /**
+   * Stores the value if the present one equals `expected`. A missing one equals null, and null as
+   * new value deletes. True: it was stored.
+   */
   replace(
     key: CacheKey,
     expected: unknown,
@@ -54,9 +61,15 @@ export interface ClientCache {
   extend(key: CacheKey, ttlSeconds: number, options?: CacheOptions): Promise<boolean>
   /** True: there was one. */
   delete(key: CacheKey, options?: CacheOptions): Promise<boolean>
-  /** Removes entries by `prefix*`, `*suffix`, `tag=NAME`, their key or their namespace. Returns how many the node had that was asked. */
+  /**
+   * Removes entries by `prefix*`, `*suffix`, `tag=NAME`, their key or their namespace. Returns how
+   * many the node had that was asked.
+   */
   invalidate(pattern: string, options?: CacheOptions): Promise<number>
-  /** Keys that the node has in memory. @param pattern of identifiers; `*` is a wildcard */
+  /**
+   * Keys that the node has in memory.
+   * @param pattern of identifiers; `*` is a wildcard
+   */
   keys(namespace: string, pattern?: string): Promise<string[]>
   counter(key: CacheKey, options?: CacheOptions): CachedCounter
   setOf<T = string>(key: CacheKey, options?: CacheOptions): CachedSet<T>
@@ -64,7 +77,10 @@ export interface ClientCache {
   mapOf<T = unknown>(key: CacheKey, options?: CacheOptions): CachedMap<T>
   sortedSetOf<T = string>(key: CacheKey, options?: CacheOptions): CachedSortedSet<T>
   queueOf<T = unknown>(key: CacheKey, options?: CacheOptions): CachedQueue<T>
-  /** Any operation of the protocol, with further members of its frame. Undefined: there is no such entry. */
+  /**
+   * Any operation of the protocol, with further members of its frame. Undefined: there is no such
+   * entry.
+   */
   request(
     operation: string,
     members?: { readonly key?: CacheKey; readonly [member: string]: unknown },
@@ -131,7 +147,10 @@ export interface CachedSortedSet<T> extends Sized {
   top(count: number): Promise<{ readonly value: T; readonly score: number }[]>
 }
 
-/** First in, first out. A queue that must not lose messages is one of `client.send` and `client.consume`. */
+/**
+ * First in, first out. A queue that must not lose messages is one of `client.send` and
+ * `client.consume`.
+ */
 export interface CachedQueue<T> extends Sized {
   push(...elements: readonly T[]): Promise<number>
   /** Takes out the oldest. */

@@ -1,4 +1,7 @@
-/** The cache as a client has it: each method is one `cache-request`. Its interface is described in cache-api.ts. */
+/**
+ * The cache as a client has it: each method is one `cache-request`. Its interface is described in
+ * cache-api.ts.
+ */
 import {
   CACHE_KEY_VERSION_DEFAULT,
   cacheKeyParts,
@@ -13,7 +16,10 @@ import type { CacheKind } from '../pending-request.ts'
 import type { CacheKey, CacheOptions, CachePutOptions, ClientCache } from './cache-api.ts'
 import { cachedStructures, type StructureAt } from './cached-structures.ts'
 
-/** Sends a `cache-request`. @param members its text besides role and id; what it throws rejects */
+/**
+ * Sends a `cache-request`.
+ * @param members its text besides role and id; what it throws rejects
+ */
 export type AskCache = <T>(
   kind: CacheKind,
   members: () => string,
@@ -28,7 +34,10 @@ interface ManyAnswer {
   readonly late?: readonly Promise<unknown>[]
 }
 
-/** Of the requests in a frame: 0.1 to 0.2 ms of work. A node answers a frame at once, and its other callers wait for that. */
+/**
+ * Of the requests in a frame: 0.1 to 0.2 ms of work. A node answers a frame at once, and its other
+ * callers wait for that.
+ */
 const CHARACTERS_MAX = 12_000
 const REQUESTS_MAX = 200
 
@@ -184,7 +193,9 @@ export function createClientCache(send: AskCache): ClientCache {
   }
 }
 
-/** Requests without options can be joined. A key that is none is left to the check of the others. */
+/**
+ * Requests without options can be joined. A key that is none is left to the check of the others.
+ */
 function isShort(key: CacheKey, options: object | undefined): key is string {
   return options === undefined && typeof key === 'string' && key.indexOf(':') > 0
 }

@@ -1,4 +1,7 @@
-/** Counters, sets, lists, maps and queues in the cache of the fabric. Each method is one operation on the node that has the structure. */
+/**
+ * Counters, sets, lists, maps and queues in the cache of the fabric. Each method is one operation
+ * on the node that has the structure.
+ */
 import type { CacheKey, CacheOptions, ClientCache, Sized } from './cache-api.ts'
 
 /** Runs an operation on a structure. What it finds missing, it answers with undefined. */

@@ -1,12 +1,14 @@
 /**
- * A client of a whole cluster: it knows the nodes, sends each request to the one that serves it best, and tries another when one fails.
+ * A client of a whole cluster: it knows the nodes, sends each request to the one that serves it
+ * best, and tries another when one fails.
  *
  * @example
  * const cluster = await connectCluster({ seeds: ['ws://10.0.0.1:7400', 'ws://10.0.0.2:7400'] })
  * const sum = await cluster.call('add', 1, 2)
  *
- * A request reaches its function at most once: it goes to a second node only when the first can not have run it. If a request was sent and its
- * answer was lost with the connection, it rejects with `ResultUnknownError`, unless the caller has marked it as idempotent.
+ * A request reaches its function at most once: it goes to a second node only when the first can not
+ * have run it. If a request was sent and its answer was lost with the connection, it rejects with
+ * `ResultUnknownError`, unless the caller has marked it as idempotent.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { CommandInit, RawJson } from '../../wire/browser.ts'
@@ -41,7 +43,10 @@ type NodeOptions = Pick<
 >
 
 export interface ClusterClientOptions extends NodeOptions {
-  /** URLs of the nodes to start with, and to return to when no other is left. Through web servers (`node.attach`) the client uses no others. */
+  /**
+   * URLs of the nodes to start with, and to return to when no other is left. Through web servers
+   * (`node.attach`) the client uses no others.
+   */
   readonly seeds: string | readonly string[]
   /** How often the client asks for the nodes and their load. Default 5 000. */
   readonly refreshIntervalMs?: number | undefined
@@ -57,7 +62,10 @@ export interface ClusterClientOptions extends NodeOptions {
   readonly preferredRegion?: string | undefined
   /** These endpoints go first, whatever their region and score. */
   readonly preferredUrls?: readonly string[] | undefined
-  /** When no node of this cluster knows a function: ask for the summaries of clusters that offer it, and call it there. Default false. */
+  /**
+   * When no node of this cluster knows a function: ask for the summaries of clusters that offer it,
+   * and call it there. Default false.
+   */
   readonly summaryRedirect?: boolean | SummaryRedirect | undefined
 }
 
@@ -72,12 +80,18 @@ export interface SummaryRedirect {
 
 /** May be carried out more than once. */
 export interface Repeatable {
-  /** The request may run twice: repeat it on another node when its answer is lost with the connection. Default false. */
+  /**
+   * The request may run twice: repeat it on another node when its answer is lost with the
+   * connection. Default false.
+   */
   readonly idempotent?: boolean | undefined
 }
 
 export interface ClusterCallOptions extends CallOptions, Repeatable {
-  /** URLs to try before all others: with `targetCluster`, those that `summary_query` names as the ways into the cluster of a summary. */
+  /**
+   * URLs to try before all others: with `targetCluster`, those that `summary_query` names as the
+   * ways into the cluster of a summary.
+   */
   readonly ingress?: readonly string[] | undefined
 }
 export interface ClusterRequestOptions extends RequestOptions, Repeatable {}
@@ -168,7 +182,10 @@ export interface ClusterClient<F = Functions> extends SameAsClient<F> {
   ): Promise<void>
   /** Asks for the nodes now. Rejects when no node can be asked, and keeps the old map. */
   refresh(): Promise<void>
-  /** Every endpoint with the parts of its score, in the order of trial, and why the others are not tried. */
+  /**
+   * Every endpoint with the parts of its score, in the order of trial, and why the others are not
+   * tried.
+   */
   explainEndpoints(): readonly EndpointExplanation[]
   stats(): ClusterClientStats
   [Symbol.asyncDispose](): Promise<void>

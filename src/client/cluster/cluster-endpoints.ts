@@ -1,4 +1,7 @@
-/** The endpoints a cluster client can use: those of the cluster map and the seeds, their outcomes, and the order in which they are tried. */
+/**
+ * The endpoints a cluster client can use: those of the cluster map and the seeds, their outcomes,
+ * and the order in which they are tried.
+ */
 import { type Clock, comparableNodeUrl } from '../../base/index.ts'
 import type { EndpointExplanation } from './cluster-api.ts'
 import type { ClusterEndpoint } from './cluster-map.ts'
@@ -81,7 +84,8 @@ export class ClusterEndpoints {
     this.#mapped = endpoints.length
     for (const entry of known.values()) entry.endpoint = undefined
     for (const endpoint of endpoints) {
-      // A seed may be spelt differently from the URL that its node advertises. Both are one endpoint.
+      // A seed may be spelt differently from the URL that its node advertises. Both are one
+      // endpoint.
       const url = known.has(endpoint.url)
         ? endpoint.url
         : (this.#seedsByForm.get(comparableNodeUrl(endpoint.url)) ?? endpoint.url)
@@ -136,7 +140,10 @@ export class ClusterEndpoints {
     entry.lastError = error
   }
 
-  /** The endpoints to try, in this order. Endpoints that are equally good take turns at the first place. */
+  /**
+   * The endpoints to try, in this order. Endpoints that are equally good take turns at the first
+   * place.
+   */
   candidates(): readonly Candidate[] {
     const nowMs = this.#clock.monotonic()
     if (this.#ranking === undefined || this.#rankedUntilMs <= nowMs) {
@@ -231,7 +238,10 @@ export class ClusterEndpoints {
     return { best: others, rest }
   }
 
-  /** Seeds that are not advertised come last; with no other left, all seeds are worth another try, the rested ones first. */
+  /**
+   * Seeds that are not advertised come last; with no other left, all seeds are worth another try,
+   * the rested ones first.
+   */
   #spareSeeds(hasOthers: boolean, nowMs: number): Candidate[] {
     const spare = [...this.#known.values()].filter(
       ({ endpoint, isDialable, isSeed }) =>

@@ -1,4 +1,7 @@
-/** The connections of a cluster client: one for each endpoint in use, opened on demand and not restored when it breaks. */
+/**
+ * The connections of a cluster client: one for each endpoint in use, opened on demand and not
+ * restored when it breaks.
+ */
 import type { Clock } from '../../base/index.ts'
 import { InvalidUrlError } from '../../transport/browser.ts'
 import type { ClientOptions, Dial } from '../api.ts'
@@ -21,7 +24,10 @@ interface Link {
   usedMs: number
 }
 
-/** An endpoint in use gets its next request far sooner; one that is idle for this long is not needed. */
+/**
+ * An endpoint in use gets its next request far sooner; one that is idle for this long is not
+ * needed.
+ */
 const UNUSED_MS = 60_000
 
 export function createClusterLinks({
@@ -78,7 +84,10 @@ export function createClusterLinks({
       link.usedMs = clock.monotonic()
       return link.client
     },
-    /** The connection, opened if necessary; callers at the same time share the attempt. @throws TransportError */
+    /**
+     * The connection, opened if necessary; callers at the same time share the attempt.
+     * @throws TransportError
+     */
     open(url: string): Promise<NodeClient> {
       const client = this.ready(url)
       if (client !== undefined) return Promise.resolve(client)
@@ -89,7 +98,10 @@ export function createClusterLinks({
       }
       return attempt
     },
-    /** Closes connections that were idle for a while or are not `wanted` any more, unless they have requests under way. */
+    /**
+     * Closes connections that were idle for a while or are not `wanted` any more, unless they have
+     * requests under way.
+     */
     tidy(isWanted: (url: string) => boolean, isKept: (url: string) => boolean): void {
       const nowMs = clock.monotonic()
       for (const [url, link] of links) {

@@ -1,6 +1,6 @@
 /**
- * What `cluster_map` and `summary_query` say about where to connect. Whatever is not as expected is left out: a map of another version must not end a
- * client.
+ * What `cluster_map` and `summary_query` say about where to connect. Whatever is not as expected is
+ * left out: a map of another version must not end a client.
  */
 
 export interface ClusterEndpoint {
@@ -25,7 +25,10 @@ export function endpointsIn(map: unknown): ClusterEndpoint[] {
   return [...endpoints.values()]
 }
 
-/** A node answers so through a web server: the client can not reach the nodes by their own addresses. */
+/**
+ * A node answers so through a web server: the client can not reach the nodes by their own
+ * addresses.
+ */
 export function isSeedsOnly(map: unknown): boolean {
   return asObject(map).seeds_only === true
 }
@@ -45,7 +48,10 @@ function endpointsOf(node: Readonly<Record<string, unknown>>): ClusterEndpoint[]
   }))
 }
 
-/** The clusters whose summary names exactly this function, with the URLs by which requests enter them. */
+/**
+ * The clusters whose summary names exactly this function, with the URLs by which requests enter
+ * them.
+ */
 export function clustersIn(
   summaries: unknown,
   fun: string,

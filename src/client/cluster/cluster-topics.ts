@@ -1,6 +1,7 @@
 /**
- * Subscriptions of a cluster client. One endpoint, their home, holds them all: the best one at the time of the first subscription. They stay there
- * as long as its connection lives, since moving loses messages, and move together when it is lost.
+ * Subscriptions of a cluster client. One endpoint, their home, holds them all: the best one at the
+ * time of the first subscription. They stay there as long as its connection lives, since moving
+ * loses messages, and move together when it is lost.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { NodeClient } from '../client.ts'
@@ -28,13 +29,19 @@ interface Held {
 /** Pauses between attempts while no node can be reached, each between half and all of it. */
 const RETRY_INITIAL_MS = 1_000
 const RETRY_MAX_MS = 30_000
-/** How long a home that is left still delivers. By then every node sends to the new one, and what was under way has arrived. */
+/**
+ * How long a home that is left still delivers. By then every node sends to the new one, and what
+ * was under way has arrived.
+ */
 const OVERLAP_MS = 5_000
 
 export class ClusterTopics {
   readonly #env: Env
   readonly #log: LogScope
-  /** Connects to the best endpoint there is. @throws NotConnectedError */
+  /**
+   * Connects to the best endpoint there is.
+   * @throws NotConnectedError
+   */
   readonly #connect: () => Promise<Home>
   readonly #subscriptions = new Set<Held>()
   #home: Home | undefined
@@ -161,7 +168,9 @@ export class ClusterTopics {
     }
   }
 
-  /** Subscribes at a new home. Repeats until the node accepts or refuses, or that home is lost too. */
+  /**
+   * Subscribes at a new home. Repeats until the node accepts or refuses, or that home is lost too.
+   */
   async #resubscribe(held: Held, { client }: Home): Promise<void> {
     const { record } = held
     while (!record.ended && this.#home?.client === client) {

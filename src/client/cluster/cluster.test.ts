@@ -26,7 +26,10 @@ interface Frame {
   readonly u: string
 }
 
-/** What a node does with a call: a value to answer, or an error, or `silent`, or `lose` the connection, or `stop` as a node does that ends, with the reason it gives. */
+/**
+ * What a node does with a call: a value to answer, or an error, or `silent`, or `lose` the
+ * connection, or `stop` as a node does that ends, with the reason it gives.
+ */
 type Answer =
   | { readonly value: unknown }
   | { readonly error: { code: number; message: string; details?: string } }

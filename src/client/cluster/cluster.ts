@@ -1,6 +1,6 @@
 /**
- * The implementation of the cluster client: which endpoint gets a request, and what happens when it fails there. Its interface is in
- * cluster-api.ts.
+ * The implementation of the cluster client: which endpoint gets a request, and what happens when it
+ * fails there. Its interface is in cluster-api.ts.
  */
 import {
   consoleLog,
@@ -59,7 +59,10 @@ const CONNECT_TIMEOUT_MS = 5_000
 const DISCOVERY_TIMEOUT_MS = 5_000
 const ACK_TIMEOUT_MS = 10_000
 const INGRESS_LIMIT = 2
-/** Any node knows all functions but the newest: when this many do not know one, the others will not either. */
+/**
+ * Any node knows all functions but the newest: when this many do not know one, the others will not
+ * either.
+ */
 const NOT_FOUND_ANSWERS_MAX = 3
 
 /** A request that can be sent to one endpoint after another. */
@@ -212,7 +215,9 @@ class ClusterNodesClient extends ClientBase {
     )
   }
 
-  /** Sends a request to one endpoint after another, as long as the previous one can not have run it. */
+  /**
+   * Sends a request to one endpoint after another, as long as the previous one can not have run it.
+   */
   async #run<T>(
     request: ClusterRequest,
     send: (client: NodeClient, timeoutMs: number) => Promise<T>,
@@ -255,7 +260,8 @@ class ClusterNodesClient extends ClientBase {
   }
 
   /**
-   * Lets another process of the same machine finish a call whose process has died. Undefined: none has, and the first error stands.
+   * Lets another process of the same machine finish a call whose process has died. Undefined: none
+   * has, and the first error stands.
    * @throws what the function threw
    */
   async #repeatAtMachine<T>(
@@ -300,7 +306,10 @@ class ClusterNodesClient extends ClientBase {
     return notFound ?? (last instanceof RpcError ? last : this.#unreachable(last))
   }
 
-  /** Undefined: there is no connection in time. @throws the reason of the request's signal */
+  /**
+   * Undefined: there is no connection in time.
+   * @throws the reason of the request's signal
+   */
   async #open(
     url: string,
     deadlineMs: number,
@@ -344,7 +353,8 @@ class ClusterNodesClient extends ClientBase {
     // The owner did not close it: the connection ended in the moment between opening and sending.
     const hasEnded = error instanceof ClientClosedError && !this.#isClosed
     if (error instanceof NotConnectedError || hasEnded) {
-      // The connection was lost unnoticed, which says nothing about the node: try a new one, after the others.
+      // The connection was lost unnoticed, which says nothing about the node: try a new one, after
+      // the others.
       if (wasReady) attempts.candidates = [...attempts.candidates, { url, nodeId }]
       return true
     }

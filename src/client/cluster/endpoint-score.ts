@@ -1,8 +1,10 @@
 /**
- * Which endpoint gets a request: the load that its node reports, plus this client's own experience with it.
+ * Which endpoint gets a request: the load that its node reports, plus this client's own experience
+ * with it.
  *
- * The lower the score, the better. Experience is the share of failures and the mean latency of the last fifty requests, each multiplied by a
- * weight; it counts only while it is fresh. Only endpoints that are about equally good take turns: a rotation over unequal ones would send as much
+ * The lower the score, the better. Experience is the share of failures and the mean latency of the
+ * last fifty requests, each multiplied by a weight; it counts only while it is fresh. Only
+ * endpoints that are about equally good take turns: a rotation over unequal ones would send as much
  * to the busiest as to the idlest.
  */
 
@@ -27,7 +29,10 @@ export interface EndpointScore {
 }
 
 const SAMPLES_MAX = 50
-/** Scores in the same tenth count as equal: by the default weight, ten milliseconds of latency do not matter. */
+/**
+ * Scores in the same tenth count as equal: by the default weight, ten milliseconds of latency do
+ * not matter.
+ */
 const SCORE_RESOLUTION = 0.1
 
 /** A client's experience with one endpoint. */

@@ -1,5 +1,6 @@
 /**
- * One type for all that the programs of a fabric offer one another, and what follows from it for each name.
+ * One type for all that the programs of a fabric offer one another, and what follows from it for
+ * each name.
  *
  * @example
  * interface Shop {
@@ -10,14 +11,18 @@
  */
 import type { StandardSchema } from '../../base/index.ts'
 
-/** An object that is no function: an interface of functions may have one that is called `queues`. */
+/**
+ * An object that is no function: an interface of functions may have one that is called `queues`.
+ */
 type Table = object & { readonly [Symbol.hasInstance]?: never }
 
 /**
  * Functions, topics and queues by name. A section that is left out stays untyped.
  * - `functions`: the signature of each.
- * - `topics`: the payload of each. In a key, `*` stands for one word of a topic and `#` for any number.
- * - `queues`: the payload of each; or a signature, whose parameter is the payload and whose result is that of the job.
+ * - `topics`: the payload of each. In a key, `*` stands for one word of a topic and `#` for any
+ *   number.
+ * - `queues`: the payload of each; or a signature, whose parameter is the payload and whose result
+ *   is that of the job.
  *
  * The type of a contract is such a type too: `typeof defineContract({ … })`.
  */
@@ -26,7 +31,10 @@ export type Api =
   | { readonly topics: Table }
   | { readonly queues: Table }
 
-/** `T` only if the caller has named an API: calls without a type argument go on to the untyped overload. */
+/**
+ * `T` only if the caller has named an API: calls without a type argument go on to the untyped
+ * overload.
+ */
 export type WhereNamed<A, T> = [A] extends [never] ? never : 0 extends 1 & A ? never : T
 
 type Section<A, Name extends string, Untyped> = A extends { readonly [N in Name]: infer Entries }
@@ -63,7 +71,10 @@ export type FunctionsOf<A> = A extends { readonly functions: infer F }
 
 export type FunctionName<A> = keyof FunctionsOf<A> & string
 
-/** What `register` takes for a name. @template Before parameters in front of those of the caller */
+/**
+ * What `register` takes for a name.
+ * @template Before parameters in front of those of the caller
+ */
 export type Implementation<A, Name, Before extends unknown[] = []> = A extends {
   readonly functions: infer F
 }
@@ -124,7 +135,10 @@ type Overlapping<Key, Pattern> = Key extends unknown
     : never
   : never
 
-/** The keys that describe what a topic or a pattern matches. A topic that is a key itself has only that one. */
+/**
+ * The keys that describe what a topic or a pattern matches. A topic that is a key itself has only
+ * that one.
+ */
 type KeysFor<A, Pattern> = Pattern extends `${string}${'*' | '#'}${string}`
   ? Overlapping<TopicKey<A>, Pattern>
   : Pattern extends TopicKey<A>
@@ -144,7 +158,10 @@ export type KnownPattern<A, Pattern> = Pattern extends unknown
     : Pattern
   : never
 
-/** The messages of a pattern: a union that `topic` tells apart. @template Base the other members of a message */
+/**
+ * The messages of a pattern: a union that `topic` tells apart.
+ * @template Base the other members of a message
+ */
 export type MessageFor<A, Pattern, Base> = {
   [Key in TopicKey<A>]: Base & {
     readonly topic: Expanded<Key>

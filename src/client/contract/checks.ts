@@ -1,4 +1,7 @@
-/** Checks the events and queue messages of one client or node against a contract, as they leave and as they arrive. */
+/**
+ * Checks the events and queue messages of one client or node against a contract, as they leave and
+ * as they arrive.
+ */
 import {
   type Clock,
   describeThrown,
@@ -45,21 +48,31 @@ export class ContractChecks {
     this.#patterns = Object.entries(topics).filter(([key]) => /[*#]/.test(key))
   }
 
-  /** Calls `send` if the payload fits its queue. @throws SchemaError, EncodingError */
+  /**
+   * Calls `send` if the payload fits its queue.
+   * @throws SchemaError, EncodingError
+   */
   sending<T>(queue: string, payload: unknown, send: () => T): T | Promise<T> {
     return this.#leaving(this.#queues.get(queue), payload, `message for queue ${queue}`, send)
   }
 
-  /** Calls `publish` if the payload fits its topic. @throws SchemaError, EncodingError */
+  /**
+   * Calls `publish` if the payload fits its topic.
+   * @throws SchemaError, EncodingError
+   */
   publishing<T>(topic: string, payload: unknown, publish: () => T): T | Promise<T> {
     return this.#leaving(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
   }
 
-  /** The handler and options of a consumer that checks each message first, and gives up those that do not fit. */
+  /**
+   * The handler and options of a consumer that checks each message first, and gives up those that
+   * do not fit.
+   */
   consuming(queue: string, handle: Handler, options: ConsumeOptions): [Handler, ConsumeOptions] {
     const schema = this.#queues.get(queue)
     if (schema === undefined) return [handle, options]
-    // A SchemaError of the handler is about something else, and a schema that throws may work next time: both are retried.
+    // A SchemaError of the handler is about something else, and a schema that throws may work next
+    // time: both are retried.
     const invalid = new WeakSet<QueuedMessage>()
     const check: Handler = async (message) => {
       try {
@@ -102,7 +115,10 @@ export class ContractChecks {
     }
   }
 
-  /** Counts an event that failed its check where no caller can get the error, and logs it unless another was logged just now. */
+  /**
+   * Counts an event that failed its check where no caller can get the error, and logs it unless
+   * another was logged just now.
+   */
   skipped(publisher: string, error: unknown): void {
     this.#eventsSkipped++
     const nowMs = this.#clock.monotonic()

@@ -1,4 +1,7 @@
-/** A contract: the schemas of functions, topics and queues, as one value that all programs of a fabric import. */
+/**
+ * A contract: the schemas of functions, topics and queues, as one value that all programs of a
+ * fabric import.
+ */
 import {
   type Env,
   isStandardSchema,
@@ -12,7 +15,10 @@ import type { ContractSchemas } from './schemas.ts'
 
 /** What {@link defineContract} returns. */
 export interface Contract extends ContractSchemas {
-  /** The checks of one client or node. They come with the contract, so that a bundle without one has none of their code. */
+  /**
+   * The checks of one client or node. They come with the contract, so that a bundle without one has
+   * none of their code.
+   */
   readonly createChecks: (env: Pick<Env, 'clock' | 'log'>) => ContractChecks
 }
 
@@ -27,13 +33,16 @@ const schemas = {
 const { object } = optionRules
 
 /**
- * Gives nodes and clients their types, and has them check at run time what the compiler can not: what other programs send.
+ * Gives nodes and clients their types, and has them check at run time what the compiler can not:
+ * what other programs send.
  * - The node that has a function checks its arguments. The caller gets a `SchemaError`.
  * - `send` and `publish` fail with a `SchemaError`, and send nothing.
- * - A consumer makes an invalid message a dead letter, without retries. A subscriber skips an invalid event, and logs it.
+ * - A consumer makes an invalid message a dead letter, without retries. A subscriber skips an
+ *   invalid event, and logs it.
  *
- * Values travel as JSON, as their sender gave them. Receivers get what the schema makes of them, with its defaults and transformations.
- * Results and names that the contract does not have are not checked.
+ * Values travel as JSON, as their sender gave them. Receivers get what the schema makes of them,
+ * with its defaults and transformations. Results and names that the contract does not have are not
+ * checked.
  *
  * @example
  * const shop = defineContract({

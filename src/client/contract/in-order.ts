@@ -1,4 +1,7 @@
-/** Keeps messages in their order while an asynchronous schema checks some of them. With synchronous schemas, nothing waits. */
+/**
+ * Keeps messages in their order while an asynchronous schema checks some of them. With synchronous
+ * schemas, nothing waits.
+ */
 import { isThenable } from '../../base/index.ts'
 import type { Conforming } from '../../wire/browser.ts'
 import { TooManyPendingError } from '../errors.ts'
@@ -11,7 +14,8 @@ export class InOrder {
   #waiting = 0
 
   /**
-   * Starts `check` at once, and calls `pass` after those of all earlier messages. Later ones do not wait for what `pass` returns.
+   * Starts `check` at once, and calls `pass` after those of all earlier messages. Later ones do not
+   * wait for what `pass` returns.
    * @returns what `pass` returns; as a promise if it had to wait
    * @throws what `check` and `pass` throw, and TooManyPendingError
    */

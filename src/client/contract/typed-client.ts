@@ -1,4 +1,7 @@
-/** Clients whose names and payloads follow from an {@link Api}. They are the same objects as other clients: only the compiler sees a difference. */
+/**
+ * Clients whose names and payloads follow from an {@link Api}. They are the same objects as other
+ * clients: only the compiler sees a difference.
+ */
 import type {
   Member,
   PresenceEvent,

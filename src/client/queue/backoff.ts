@@ -3,9 +3,11 @@ import { InvalidOptionError } from '../../wire/browser.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
 /**
- * Decides how long a message waits after a failed attempt. The queue still gives the message up after its `max_retries`.
+ * Decides how long a message waits after a failed attempt. The queue still gives the message up
+ * after its `max_retries`.
  * @param attempt the one that failed, from 1
- * @returns seconds; `false` to make the message a dead letter at once; `undefined` for `retryDelaySeconds` or the setting of the queue
+ * @returns seconds; `false` to make the message a dead letter at once; `undefined` for
+ *   `retryDelaySeconds` or the setting of the queue
  */
 export type Backoff = (
   attempt: number,
@@ -19,7 +21,10 @@ export interface Retry {
   readonly delay_seconds?: number
 }
 
-/** @param onMistake gets what `backoff` throws, or an error about its answer. The message is then retried as without the function */
+/**
+ * @param onMistake gets what `backoff` throws, or an error about its answer. The message is then
+ *   retried as without the function
+ */
 export function retryOf(
   backoff: Backoff,
   error: unknown,

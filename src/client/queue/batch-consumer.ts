@@ -1,6 +1,7 @@
 /**
- * A consumer that passes several messages to its function at a time. It stands on a consumer of single messages, which takes, extends and
- * acknowledges them: to that one, a message is being handled until its batch has ended.
+ * A consumer that passes several messages to its function at a time. It stands on a consumer of
+ * single messages, which takes, extends and acknowledges them: to that one, a message is being
+ * handled until its batch has ended.
  */
 import { type Env, type LogScope, withTimeLimit } from '../../base/index.ts'
 import { HandlerTimeoutError, InvalidOptionError } from '../../wire/browser.ts'
@@ -11,18 +12,25 @@ import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 export interface ConsumeBatchOptions extends Omit<ConsumeOptions, 'concurrency' | 'timeoutMs'> {
   /** Most messages in a batch. Default 10. */
   readonly size?: number | undefined
-  /** How long a batch that could begin waits for more messages. Default 50. A full one begins at once. */
+  /**
+   * How long a batch that could begin waits for more messages. Default 50. A full one begins at
+   * once.
+   */
   readonly waitMs?: number | undefined
   /** Batches handled at the same time. Default 1. */
   readonly concurrency?: number | undefined
-  /** Longest time for the function to handle a batch; default: as long as it takes. Then all its messages have failed. */
+  /**
+   * Longest time for the function to handle a batch; default: as long as it takes. Then all its
+   * messages have failed.
+   */
   readonly timeoutMs?: number | undefined
 }
 
 /** The batch that a function handles. */
 export interface Batch {
   /**
-   * Fails one message, as if a function that had it alone had thrown `error`. The others are acknowledged when the function returns.
+   * Fails one message, as if a function that had it alone had thrown `error`. The others are
+   * acknowledged when the function returns.
    * @throws InvalidOptionError if the message is not in this batch
    */
   fail(message: QueuedMessage, error: unknown): void
@@ -131,7 +139,10 @@ export class BatchConsumer<T> implements Consumer {
     this.#cancelWait = undefined
   }
 
-  /** The wait counts from when a place is free: else a backlog would be handled in the small batches that a slow start has left. */
+  /**
+   * The wait counts from when a place is free: else a backlog would be handled in the small batches
+   * that a slow start has left.
+   */
   #beginBatches(): void {
     while (this.#freePlaces > 0 && this.#collected.length > 0) {
       if (this.#collected.length < this.#size && !this.#isStopping) {

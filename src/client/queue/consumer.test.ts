@@ -4,7 +4,10 @@ import { RpcError } from '../../wire/browser.ts'
 import { CommandNotFoundError, ConnectionLostError } from '../errors.ts'
 import { QueueConsumer } from './consumer.ts'
 
-/** Consumes messages 1 to 4, two at a time, from a node of which only some functions are known. @returns what it was asked, in order */
+/**
+ * Consumes messages 1 to 4, two at a time, from a node of which only some functions are known.
+ * @returns what it was asked, in order
+ */
 async function consumed(known: readonly string[]): Promise<string[]> {
   const asked: string[] = []
   const left = [1, 2, 3, 4]

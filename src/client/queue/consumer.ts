@@ -1,9 +1,10 @@
 /**
- * A consumer of a queue: takes messages, passes them to a function, and acknowledges each when the function has returned. If the function throws,
- * the message goes back to the queue.
+ * A consumer of a queue: takes messages, passes them to a function, and acknowledges each when the
+ * function has returned. If the function throws, the message goes back to the queue.
  *
- * A message is handled at least once. It is delivered again if its function threw, if the acknowledgement was lost, or if the node of the queue heard
- * nothing from the client for the visibility timeout of the message: while the function runs, the client extends that time.
+ * A message is handled at least once. It is delivered again if its function threw, if the
+ * acknowledgement was lost, or if the node of the queue heard nothing from the client for the
+ * visibility timeout of the message: while the function runs, the client extends that time.
  */
 
 import { describeThrown, type Env, type LogScope, withTimeLimit } from '../../base/index.ts'
@@ -32,18 +33,24 @@ import { createWorkExtender, type Work, type WorkExtender } from './work-extende
 export interface ConsumeOptions {
   /** Messages handled at the same time. Default 1: one after another, in the order of the queue. */
   readonly concurrency?: number | undefined
-  /** How long a message waits for its next delivery after its function threw; default: the setting of the queue. */
+  /**
+   * How long a message waits for its next delivery after its function threw; default: the setting
+   * of the queue.
+   */
   readonly retryDelaySeconds?: number | undefined
   /** Decides that for each failure, or gives the message up: `(attempt) => 2 ** attempt`. */
   readonly backoff?: Backoff | undefined
   /**
-   * Longest time for the function to handle a message; default: as long as it takes. Then the delivery has failed, and the consumer goes on with
-   * other messages.
+   * Longest time for the function to handle a message; default: as long as it takes. Then the
+   * delivery has failed, and the consumer goes on with other messages.
    */
   readonly timeoutMs?: number | undefined
   /** Stops the consumer, like {@link Consumer.stop}. */
   readonly signal?: AbortSignal | undefined
-  /** Called when the function threw, with the message it got, and when the queue can not be reached. Default: both are logged. */
+  /**
+   * Called when the function threw, with the message it got, and when the queue can not be reached.
+   * Default: both are logged.
+   */
   readonly onError?: ((error: unknown, message?: QueuedMessage) => void) | undefined
 }
 
@@ -51,7 +58,10 @@ export interface Consumer extends AsyncDisposable {
   readonly queue: string
   /** Messages that are being handled now. */
   readonly running: number
-  /** Takes no more messages. Resolves when those under way have been handled and acknowledged; never rejects. */
+  /**
+   * Takes no more messages. Resolves when those under way have been handled and acknowledged; never
+   * rejects.
+   */
   stop(): Promise<void>
 }
 
@@ -85,7 +95,10 @@ const PAUSE_INITIAL_MS = 250
 const PAUSE_MAX_MS = 30_000
 /** How often an acknowledgement is sent again when its connection was lost. */
 const SETTLE_ATTEMPTS = 5
-/** Messages that may wait for the answer to their acknowledgement, besides as many as are handled at the same time. */
+/**
+ * Messages that may wait for the answer to their acknowledgement, besides as many as are handled at
+ * the same time.
+ */
 const UNANSWERED_MAX = 1_000
 /** Of a message that does not name its own. */
 const VISIBILITY_SECONDS = 30
@@ -189,7 +202,8 @@ export class QueueConsumer<T> implements Consumer {
       wait_seconds: WAIT_SECONDS,
     })
     for (const message of taken as readonly TakenMessage[]) void this.#work(message)
-    // Functions that returned at once have made room: the next request asks for as many messages again, and goes with their acknowledgements.
+    // Functions that returned at once have made room: the next request asks for as many messages
+    // again, and goes with their acknowledgements.
     await undefined
   }
 
@@ -253,7 +267,10 @@ export class QueueConsumer<T> implements Consumer {
     this.#wake()
   }
 
-  /** Gives a message back whose function has thrown. Never rejects. @param isFinal another attempt would end in the same way */
+  /**
+   * Gives a message back whose function has thrown. Never rejects.
+   * @param isFinal another attempt would end in the same way
+   */
   #fail(message: HandledMessage<T>, error: unknown, isFinal: boolean): Promise<void> {
     const { backoff, retryDelaySeconds = null } = this.#options
     void this.#report(error, message)
@@ -358,7 +375,9 @@ export class QueueConsumer<T> implements Consumer {
     this.#wake()
   }
 
-  /** False when it has to be done one by one, which does no harm if some were acknowledged already. */
+  /**
+   * False when it has to be done one by one, which does no harm if some were acknowledged already.
+   */
   async #acknowledgeTogether(done: readonly Work[]): Promise<boolean> {
     try {
       const messages = done.map(({ attempt, messageId }) => [messageId, attempt])
@@ -369,7 +388,8 @@ export class QueueConsumer<T> implements Consumer {
       return true
     } catch (error) {
       if (isLost(error)) return false
-      // The queue tried, for example with a full disk. Asked again, it would answer that it no longer waits for these messages.
+      // The queue tried, for example with a full disk. Asked again, it would answer that it no
+      // longer waits for these messages.
       if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed) {
         void this.#report(error)
         return true
@@ -380,7 +400,8 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /**
-   * Acknowledges a message or returns it to the queue. If that is not possible it comes back by itself.
+   * Acknowledges a message or returns it to the queue. If that is not possible it comes back by
+   * itself.
    * @param isRepeated the queue may have counted it before, and its answer was lost
    */
   async #settle(
@@ -426,7 +447,8 @@ export class QueueConsumer<T> implements Consumer {
       if (onError !== undefined) await onError(error, message)
       else if (message !== undefined)
         this.#log.error(`consumer of queue ${this.queue} failed on ${message.messageId}`, error)
-      // The stack of an answer shows only this client, and the next attempt may fail in the same way.
+      // The stack of an answer shows only this client, and the next attempt may fail in the same
+      // way.
       else this.#log.error(`consumer of queue ${this.queue}: ${describeThrown(error).message}`)
     } catch (other) {
       this.#log.error('onError failed', other)

@@ -40,7 +40,9 @@ export class JobRemovedError extends JobError {
   readonly code = 'job_removed'
 }
 
-/** There never was such a job, its outcome is no longer kept, or it was lost with a queue in memory. */
+/**
+ * There never was such a job, its outcome is no longer kept, or it was lost with a queue in memory.
+ */
 export class JobNotFoundError extends JobError {
   override readonly name = 'JobNotFoundError'
   readonly code = 'job_not_found'

@@ -1,4 +1,7 @@
-/** Follows jobs for a client or a consumer. Any number of jobs of a queue share a few calls of `queue_job_status`. */
+/**
+ * Follows jobs for a client or a consumer. Any number of jobs of a queue share a few calls of
+ * `queue_job_status`.
+ */
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../base/index.ts'
 import { isOpenJob, type JobReport, RPC_CODES, RpcError } from '../../wire/browser.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../errors.ts'
@@ -16,7 +19,10 @@ export type CallForJobs<More = unknown> = (
 export interface JobListener {
   /** False: it gets only the last report, that of the end. */
   readonly wantsChanges: boolean
-  /** The job is known to have existed: then a missing function means that the node of its queue is away, and the wait goes on. */
+  /**
+   * The job is known to have existed: then a missing function means that the node of its queue is
+   * away, and the wait goes on.
+   */
   readonly wasSeen: boolean
   onReport(report: JobReport<unknown>): void
   /** The job can not be followed any longer. */
@@ -50,7 +56,10 @@ export class JobFollowers {
     this.#call = call
   }
 
-  /** Until the job ends, or `listener.onError` is called. @returns stops earlier */
+  /**
+   * Until the job ends, or `listener.onError` is called.
+   * @returns stops earlier
+   */
   follow({ id, queue }: JobId, listener: JobListener): Cancel {
     const follower = { id, listener, wasSeen: listener.wasSeen, version: '' }
     const polls =
@@ -113,7 +122,10 @@ export class JobFollowers {
   }
 }
 
-/** What the followers of each job have seen. An empty version equals none of the queue's, so the answer comes at once. */
+/**
+ * What the followers of each job have seen. An empty version equals none of the queue's, so the
+ * answer comes at once.
+ */
 function versionsOf(followers: readonly Follower[]): Record<string, string> {
   const versions = new Map<string, string>()
   for (const { id, listener, version, wasSeen } of followers)
@@ -122,7 +134,10 @@ function versionsOf(followers: readonly Follower[]): Record<string, string> {
   return Object.fromEntries(versions)
 }
 
-/** Whether to ask again. A call fails at the node while the queue's own node or its database is away. */
+/**
+ * Whether to ask again. A call fails at the node while the queue's own node or its database is
+ * away.
+ */
 function mayPass(error: unknown, wasSeen: boolean): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
     return wasSeen || !lacksJobs(error)

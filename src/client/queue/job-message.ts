@@ -1,4 +1,7 @@
-/** A job, as its consumer gets it: with the results of the jobs that it waited for, and a signal that aborts when it is cancelled. */
+/**
+ * A job, as its consumer gets it: with the results of the jobs that it waited for, and a signal
+ * that aborts when it is cancelled.
+ */
 import { type Cancel, describeThrown } from '../../base/index.ts'
 import {
   encodeJson,
@@ -13,7 +16,10 @@ import { jobErrorOf } from './job-errors.ts'
 import type { JobFollowers } from './job-followers.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 
-/** What a handler has returned can not be kept. The job fails without another attempt, which would end in the same way. */
+/**
+ * What a handler has returned can not be kept. The job fails without another attempt, which would
+ * end in the same way.
+ */
 export class JobResultError extends MpregError {
   override readonly name = 'JobResultError'
   readonly code = 'invalid_job_result'
@@ -26,7 +32,10 @@ export class JobMessage<T> extends HandledMessage<T> {
   readonly #followers: JobFollowers
   /** Never rejects. */
   readonly #sendProgress: (progress: string) => Promise<void>
-  /** Reports go one at a time, so that they arrive in order. Of those that wait, only as many count as the queue would keep. */
+  /**
+   * Reports go one at a time, so that they arrive in order. Of those that wait, only as many count
+   * as the queue would keep.
+   */
   readonly #unsent: string[] = []
   #sending: Promise<void> | undefined
   #stopFollowing: Cancel | undefined

@@ -1,4 +1,7 @@
-/** The methods that create, inspect and control queues. Each calls one `queue_*` function, and needs the right to call it. */
+/**
+ * The methods that create, inspect and control queues. Each calls one `queue_*` function, and needs
+ * the right to call it.
+ */
 import type { CamelCased } from '../../base/index.ts'
 import type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from '../../wire/browser.ts'
 
@@ -9,7 +12,10 @@ export type QueueOptions = CamelCased<QueueConfig>
 export type DeliveryGuarantee = 'fire_and_forget' | 'at_least_once' | 'broadcast' | 'quorum'
 
 export interface ScheduleOptions<T = unknown> {
-  /** Minute, hour, day of the month, month, day of the week; or six fields that begin with the second. */
+  /**
+   * Minute, hour, day of the month, month, day of the week; or six fields that begin with the
+   * second.
+   */
   readonly cron: string
   /** By its IANA name, such as `Europe/Berlin`. Default: UTC. */
   readonly timeZone?: string | undefined
@@ -29,7 +35,9 @@ export interface ScheduleOptions<T = unknown> {
 export interface RouteOptions {
   /** Default: `at_least_once`. */
   readonly deliveryGuarantee?: DeliveryGuarantee | undefined
-  /** How queues of one node share the pattern. Default: `fanout_all`, each gets every publication. */
+  /**
+   * How queues of one node share the pattern. Default: `fanout_all`, each gets every publication.
+   */
   readonly strategy?: RouteStrategy | undefined
   /** For `priority_weighted`: the highest goes first. Default 0. */
   readonly priority?: number | undefined
@@ -64,12 +72,16 @@ export interface ListedQueue {
   readonly clusterId: string
   /** The nodes that serve it. */
   readonly nodes: readonly string[]
-  /** Why it can not be reached, or what keeps its messages from being handled; null: nothing is known to be wrong. */
+  /**
+   * Why it can not be reached, or what keeps its messages from being handled; null: nothing is
+   * known to be wrong.
+   */
   readonly problem: string | null
 }
 
 /**
- * The methods find a queue on whichever node has it. They reject with `RpcError` if there is no such queue, and with `InvalidOptionError`.
+ * The methods find a queue on whichever node has it. They reject with `RpcError` if there is no
+ * such queue, and with `InvalidOptionError`.
  * @template Queues the payload of each queue, by name
  */
 export interface QueueManagement<Queues = Record<string, unknown>> {
@@ -81,14 +93,20 @@ export interface QueueManagement<Queues = Record<string, unknown>> {
   create(queue: keyof Queues & string, options?: QueueOptions): Promise<boolean>
   /** Removes a queue with its messages, schedules and topic routes. */
   remove(queue: keyof Queues & string): Promise<boolean>
-  /** The queues of all nodes. @param pattern of names; `*` and `#` are wildcards */
+  /**
+   * The queues of all nodes.
+   * @param pattern of names; `*` and `#` are wildcards
+   */
   list(pattern?: string): Promise<readonly ListedQueue[]>
   /** Options, counters, schedules and topic routes of a queue. */
   info(queue: keyof Queues & string): Promise<QueueInfo>
   /** Stops deliveries. The queue still accepts messages. */
   pause(queue: keyof Queues & string): Promise<void>
   resume(queue: keyof Queues & string): Promise<void>
-  /** Removes the waiting messages, and resolves with their number. Messages in flight and dead letters stay. */
+  /**
+   * Removes the waiting messages, and resolves with their number. Messages in flight and dead
+   * letters stay.
+   */
   purge(queue: keyof Queues & string): Promise<number>
   /** The first waiting messages in the order of delivery, 10 by default. They stay in the queue. */
   peek<Q extends keyof Queues & string>(
@@ -103,8 +121,10 @@ export interface QueueManagement<Queues = Record<string, unknown>> {
   /** Puts dead letters back into the queue, all or one, and resolves with their number. */
   redrive(queue: keyof Queues & string, messageId?: string): Promise<number>
   /**
-   * Sends a message to the queue at each time that a cron expression names. It replaces a schedule of the same name.
-   * @example await client.queues.schedule('reports', 'nightly', { cron: '0 2 * * *', timeZone: 'Europe/Berlin' })
+   * Sends a message to the queue at each time that a cron expression names. It replaces a schedule
+   * of the same name.
+   * @example await client.queues.schedule('reports', 'nightly', { cron: '0 2 * * *', timeZone:
+   *   'Europe/Berlin' })
    */
   schedule<Q extends keyof Queues & string>(
     queue: Q,

@@ -1,4 +1,7 @@
-/** Creates, inspects and controls queues by calling the `queue_*` functions of a node. management-api.ts describes the methods. */
+/**
+ * Creates, inspects and controls queues by calling the `queue_*` functions of a node.
+ * management-api.ts describes the methods.
+ */
 import { snakeCased } from '../../base/index.ts'
 import { InvalidOptionError, type QueueInfo } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'

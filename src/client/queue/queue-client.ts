@@ -1,4 +1,7 @@
-/** What programs do with queues. It needs nothing but calls, so clients of a node, clients of a cluster and nodes themselves share it. */
+/**
+ * What programs do with queues. It needs nothing but calls, so clients of a node, clients of a
+ * cluster and nodes themselves share it.
+ */
 
 import type { Env } from '../../base/index.ts'
 import type { ProgramName } from '../../wire/browser.ts'

@@ -1,6 +1,7 @@
 /**
- * Sends messages to queues. Those that a program sends to a queue in one turn of its event loop travel in one call, and a node with storage stores them
- * together, which takes a fraction of the time. Each has its own answer.
+ * Sends messages to queues. Those that a program sends to a queue in one turn of its event loop
+ * travel in one call, and a node with storage stores them together, which takes a fraction of the
+ * time. Each has its own answer.
  */
 import { encodeJson, RawJson } from '../../wire/browser.ts'
 import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
@@ -16,15 +17,19 @@ export interface SendOptions {
   /** Messages with the same key are delivered one after another. */
   readonly orderKey?: string | undefined
   /**
-   * The message takes the place of the one with this key that waits for its first delivery, with its own `delaySeconds` (debounce). A message that is in
-   * flight, or waits for a retry, stays.
+   * The message takes the place of the one with this key that waits for its first delivery, with
+   * its own `delaySeconds` (debounce). A message that is in flight, or waits for a retry, stays.
    */
   readonly replaceKey?: string | undefined
-  /** Whose message it is, such as a customer. A queue with `fair_share` serves these keys in turn; other queues refuse the message. */
+  /**
+   * Whose message it is, such as a customer. A queue with `fair_share` serves these keys in turn;
+   * other queues refuse the message.
+   */
   readonly fairKey?: string | undefined
   /**
-   * Inserts the message on this connection to PostgreSQL: it exists if and only if the transaction commits. Its delay counts from the send. The queue has to
-   * be in that database, else `QueueNotInDatabaseError` is thrown.
+   * Inserts the message on this connection to PostgreSQL: it exists if and only if the transaction
+   * commits. Its delay counts from the send. The queue has to be in that database, else
+   * `QueueNotInDatabaseError` is thrown.
    */
   readonly transaction?: SqlTransaction | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined

@@ -8,11 +8,20 @@ export interface QueuedMessage<T = unknown> {
   readonly attempt: number
   /** When the queue accepted it, Unix seconds. */
   readonly createdAt: number
-  /** Notes how far the work is, for `queue_info` and for whoever follows its job: any text of up to 1,000 characters. Never throws; what can not be noted is logged. */
+  /**
+   * Notes how far the work is, for `queue_info` and for whoever follows its job: any text of up to
+   * 1,000 characters. Never throws; what can not be noted is logged.
+   */
   reportProgress(progress: string): void
-  /** Aborts when the `timeoutMs` of the consumer is over, or its job is cancelled. The function should end then. */
+  /**
+   * Aborts when the `timeoutMs` of the consumer is over, or its job is cancelled. The function
+   * should end then.
+   */
   readonly signal: AbortSignal
-  /** Of a job: the results of the jobs that it waited for, in the order of `after`. Undefined: the message is no job. */
+  /**
+   * Of a job: the results of the jobs that it waited for, in the order of `after`. Undefined: the
+   * message is no job.
+   */
   readonly results?: readonly unknown[] | undefined
 }
 

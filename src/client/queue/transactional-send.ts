@@ -1,10 +1,14 @@
 /**
- * Sends a message within a PostgreSQL transaction of the program. A node checks the message, as it would for any send, and returns its row without storing
- * it; the program's own connection then inserts that. The statements are fixed here: a node provides values only.
+ * Sends a message within a PostgreSQL transaction of the program. A node checks the message, as it
+ * would for any send, and returns its row without storing it; the program's own connection then
+ * inserts that. The statements are fixed here: a node provides values only.
  */
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 
-/** A connection to PostgreSQL on which the program has begun a transaction: a client of `pg`, or anything like it. A pool is none. */
+/**
+ * A connection to PostgreSQL on which the program has begun a transaction: a client of `pg`, or
+ * anything like it. A pool is none.
+ */
 export interface SqlTransaction {
   /** Resolves with `{ rows }`, or with the rows themselves. */
   query(text: string, values: string[]): PromiseLike<unknown>
@@ -23,7 +27,10 @@ interface Inserted {
   readonly outcome: 'added' | 'duplicate' | 'id_taken' | 'repeated'
 }
 
-/** Calling a function that is missing or forbidden would end the transaction, so the catalog is asked first. */
+/**
+ * Calling a function that is missing or forbidden would end the transaction, so the catalog is
+ * asked first.
+ */
 const FIND_FUNCTION = `SELECT (has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'))::text AS answer
   FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = 'mpreg' AND p.proname = 'send_prepared'`
 const INSERT = 'SELECT mpreg.send_prepared($1::text::uuid, $2::text::json)::text AS answer'
@@ -31,7 +38,8 @@ const INSERT = 'SELECT mpreg.send_prepared($1::text::uuid, $2::text::json)::text
 /**
  * @param prepared the answer of `queue_prepare_send`
  * @returns the id of the message
- * @throws QueueNotInDatabaseError, OperationRefusedError: the transaction can go on. What the connection throws is passed on
+ * @throws QueueNotInDatabaseError, OperationRefusedError: the transaction can go on. What the
+ *   connection throws is passed on
  */
 export async function sendInTransaction(
   transaction: SqlTransaction,

@@ -1,6 +1,6 @@
 /**
- * Keeps messages with their consumer while it works on them: asks for more time well before it is over, again and again until the work is done.
- * One timer serves all messages.
+ * Keeps messages with their consumer while it works on them: asks for more time well before it is
+ * over, again and again until the work is done. One timer serves all messages.
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../base/index.ts'
 
@@ -34,7 +34,10 @@ export function createWorkExtender(
   }
 
   return {
-    /** @param timeoutSeconds how long the message is with its consumer without an extension, and after each one */
+    /**
+     * @param timeoutSeconds how long the message is with its consumer without an extension, and
+     *   after each one
+     */
     begin(messageId: string, attempt: number, timeoutSeconds: number): Work {
       const work: Work = {
         messageId,

@@ -1,4 +1,7 @@
-/** Two ways to use a subscription: its messages as an async iterable, and its first message as a reply. */
+/**
+ * Two ways to use a subscription: its messages as an async iterable, and its first message as a
+ * reply.
+ */
 import type { Random, Timers } from '../../base/index.ts'
 import { ClientClosedError, RequestTimeoutError } from '../errors.ts'
 import type { MessageHeaders } from '../headers.ts'
@@ -67,7 +70,10 @@ async function* iterate(
   }
 }
 
-/** Publishes with a `reply_to` header of its own, and resolves with the first message on that topic. @throws RequestTimeoutError */
+/**
+ * Publishes with a `reply_to` header of its own, and resolves with the first message on that topic.
+ * @throws RequestTimeoutError
+ */
 export async function replyTo(
   { random, timers }: { readonly random: Random; readonly timers: Timers },
   { subscribe, publish }: { readonly subscribe: Subscribe; readonly publish: Publish },

@@ -1,6 +1,6 @@
 /**
- * The subscriptions of a client at its node. They move to each new connection under new ids, since the node may not have noticed yet that the old
- * connection is gone.
+ * The subscriptions of a client at its node. They move to each new connection under new ids, since
+ * the node may not have noticed yet that the old connection is gone.
  */
 import { type Env, isThenable, type LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
@@ -60,7 +60,10 @@ export class NodeSubscriptions {
     return this.#messagesReceived
   }
 
-  /** Passes the messages of a notification, or of a batch of them, to their subscriber. False: the frame is invalid, or its subscription is gone. */
+  /**
+   * Passes the messages of a notification, or of a batch of them, to their subscriber. False: the
+   * frame is invalid, or its subscription is gone.
+   */
   notified({ message, role, rows, subscription_id: id }: NotificationFrame): boolean {
     const record = typeof id === 'string' ? this.#records.get(id) : undefined
     if (record === undefined) return false
@@ -126,7 +129,10 @@ export class NodeSubscriptions {
     this.#records.clear()
   }
 
-  /** Registers under a fresh id before the frame is sent: a node may replay messages before it acknowledges. */
+  /**
+   * Registers under a fresh id before the frame is sent: a node may replay messages before it
+   * acknowledges.
+   */
   async #announce(
     record: SubscriptionRecord,
     kind: 'ack' | 'upkeep',
@@ -165,7 +171,10 @@ export class NodeSubscriptions {
     }
   }
 
-  /** Repeats until the node accepts or refuses, or the connection is lost; then the next connection takes over. */
+  /**
+   * Repeats until the node accepts or refuses, or the connection is lost; then the next connection
+   * takes over.
+   */
   async #resubscribe(record: SubscriptionRecord): Promise<void> {
     const current = this.#link.connection()
     while (!record.ended && this.#link.connection() === current) {
@@ -184,7 +193,10 @@ export class NodeSubscriptions {
     }
   }
 
-  /** Ends a subscription that its owner wanted to keep. If the node never accepted it, its promise rejects instead. */
+  /**
+   * Ends a subscription that its owner wanted to keep. If the node never accepted it, its promise
+   * rejects instead.
+   */
   #end(record: SubscriptionRecord, cause: Error): void {
     this.#link.callbacks.run('onLost', () => record.end(record.acknowledged ? cause : undefined))
   }

@@ -1,4 +1,7 @@
-/** Presence at a client. A member and a watch are subscriptions with a frame of their own, so they reconnect and move like any other. */
+/**
+ * Presence at a client. A member and a watch are subscriptions with a frame of their own, so they
+ * reconnect and move like any other.
+ */
 import {
   type Env,
   type Member,
@@ -23,7 +26,10 @@ const KEY_BYTES = 16
 /** How a node without presence answers its frames. */
 const UNKNOWN_ROLE = 'Invalid RPC request role: presence-'
 
-/** Subscribes as a member of each topic. @throws InvalidOptionError, EncodingError, OperationRefusedError */
+/**
+ * Subscribes as a member of each topic.
+ * @throws InvalidOptionError, EncodingError, OperationRefusedError
+ */
 export function subscribeAsMember(
   { random }: Env,
   subscribe: Subscribe,
@@ -51,7 +57,10 @@ export async function watchPresence<T>(
     }
   }
   const list = new MemberList<T>(emit)
-  /** The node that sent the latest list. The one that a cluster client has left still sends changes for some seconds. */
+  /**
+   * The node that sent the latest list. The one that a cluster client has left still sends changes
+   * for some seconds.
+   */
   let source: string | undefined
   function apply({ payload, publisher }: Message): void {
     const report = payload as PresenceReport<Member<T>>

@@ -1,7 +1,9 @@
 /**
- * The publications of a client. Those of one turn travel as a batch if the node takes batches, and each is still accepted or refused by itself.
+ * The publications of a client. Those of one turn travel as a batch if the node takes batches, and
+ * each is still accepted or refused by itself.
  *
- * A single publication does not wait. The client calls {@link Publisher.flush} before it sends anything else, so its frames keep their order.
+ * A single publication does not wait. The client calls {@link Publisher.flush} before it sends
+ * anything else, so its frames keep their order.
  */
 import { type Env, type Tracer, TurnCounter } from '../../base/index.ts'
 import {
@@ -34,13 +36,19 @@ export interface PublisherLink {
   ask(u: string, text: string): Promise<boolean>
   /** Whether the present connection takes a batch of this many messages now. */
   takesBatch(messages: number): boolean
-  /** Undefined: nothing was sent. A batch never waits for the next connection, whose node may not know batches. */
+  /**
+   * Undefined: nothing was sent. A batch never waits for the next connection, whose node may not
+   * know batches.
+   */
   askBatch(u: string, text: string, messages: number): Promise<readonly RefusedRow[]> | undefined
   /** Writes what was sent, before the turn ends. */
   writeNow(): void
 }
 
-/** A batch of this many messages is written at once. The node then works on it while the client encodes the next; otherwise they take turns. */
+/**
+ * A batch of this many messages is written at once. The node then works on it while the client
+ * encodes the next; otherwise they take turns.
+ */
 const MESSAGES_MAX = 32
 
 /** A message that waits for its acknowledgement. */
@@ -94,7 +102,10 @@ export class Publisher {
     this.#tracer = tracer
   }
 
-  /** Waiting publications that are no request of their own: the unsent ones, and all but one of each batch. */
+  /**
+   * Waiting publications that are no request of their own: the unsent ones, and all but one of each
+   * batch.
+   */
   get extraPending(): number {
     return this.#extraPending + this.#unsent.length
   }

@@ -1,8 +1,10 @@
 /**
- * The ids of the latest messages of a subscription, since nodes may deliver a message more than once.
+ * The ids of the latest messages of a subscription, since nodes may deliver a message more than
+ * once.
  *
- * The ids of a publisher ascend. An id above all earlier ones is new, which takes one comparison and no hash. So the ids are kept in a ring, and
- * their index catches up only when an id has to be looked up.
+ * The ids of a publisher ascend. An id above all earlier ones is new, which takes one comparison
+ * and no hash. So the ids are kept in a ring, and their index catches up only when an id has to be
+ * looked up.
  */
 export class SeenIds {
   readonly #capacity: number

@@ -1,4 +1,7 @@
-/** The client's record of a subscription: what to request again after a reconnect, and which messages were seen already. */
+/**
+ * The client's record of a subscription: what to request again after a reconnect, and which
+ * messages were seen already.
+ */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import { encodeSubscribe, type Row, type SubscribeEncoder } from '../../wire/browser.ts'
 import { type Moment, secondsSince } from '../elapsed-time.ts'
@@ -20,11 +23,20 @@ export interface MessageOf<T> extends Message {
 }
 
 export interface SubscribeOptions {
-  /** Also deliver messages of the last so many seconds. After a reconnect, the missed messages are requested too. */
+  /**
+   * Also deliver messages of the last so many seconds. After a reconnect, the missed messages are
+   * requested too.
+   */
   readonly backlogSeconds?: number | undefined
-  /** Called once when the subscription ends without `unsubscribe`: the client ended, or the node refused it after a reconnect. */
+  /**
+   * Called once when the subscription ends without `unsubscribe`: the client ended, or the node
+   * refused it after a reconnect.
+   */
   readonly onLost?: ((cause: Error) => void) | undefined
-  /** Makes the subscription a member of its topics, which must have no wildcards. Watchers get this value: any JSON of up to 1,024 bytes. */
+  /**
+   * Makes the subscription a member of its topics, which must have no wildcards. Watchers get this
+   * value: any JSON of up to 1,024 bytes.
+   */
   readonly presence?: unknown
 }
 
@@ -86,7 +98,10 @@ export class SubscriptionRecord {
     return Math.min(missed, secondsSince(this.#subscribed, clock) + this.#backlogSeconds)
   }
 
-  /** Passes on a message as it came, unless it was seen before. Returns what the receiver returns, throws what it throws. */
+  /**
+   * Passes on a message as it came, unless it was seen before. Returns what the receiver returns,
+   * throws what it throws.
+   */
   accept(wire: Readonly<Record<string, unknown>>): unknown {
     const { message_id: messageId } = wire
     if (typeof messageId === 'string' && !this.#seen.add(messageId)) return undefined
@@ -109,7 +124,11 @@ export class SubscriptionRecord {
     return this.ended ? undefined : this.#receive(message)
   }
 
-  /** Ends it. @param cause for the owner's callback, if the owner did not end it. Returns what that callback returns. */
+  /**
+   * Ends it.
+   * @param cause for the owner's callback, if the owner did not end it. Returns what that callback
+   *   returns.
+   */
   end(cause?: Error): unknown {
     this.ended = true
     return cause === undefined ? undefined : this.#onEnd?.(cause)

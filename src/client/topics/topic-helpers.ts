@@ -1,4 +1,7 @@
-/** Small subscribers that many programs need: one receives logs, one counts, one publishes messages again under another name. */
+/**
+ * Small subscribers that many programs need: one receives logs, one counts, one publishes messages
+ * again under another name.
+ */
 import type { Client } from '../api.ts'
 import type { Message, SubscribeOptions, Subscription } from './subscription.ts'
 
@@ -65,7 +68,10 @@ export async function collectTopicMetrics(
   }
 }
 
-/** Publishes each message again as `<prefix>.<topic>`. Messages that were forwarded before are skipped, whatever the patterns. */
+/**
+ * Publishes each message again as `<prefix>.<topic>`. Messages that were forwarded before are
+ * skipped, whatever the patterns.
+ */
 export function forwardTopics(
   client: Pick<Client, 'publish' | 'subscribe'>,
   patterns: string | readonly string[],

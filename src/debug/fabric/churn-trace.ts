@@ -71,7 +71,10 @@ export async function traceChurn(flags: ChurnFlags, run: ToolRun, leave: Leave) 
   })
 }
 
-/** Round by round, until the hub still shows nodes that left. @returns whether it never did */
+/**
+ * Round by round, until the hub still shows nodes that left.
+ * @returns whether it never did
+ */
 async function replaceNodes(
   fabric: SocketFabric,
   watch: HubWatch,
@@ -115,7 +118,10 @@ class HubWatch {
     this.#run = run
   }
 
-  /** Watches for the goodbyes of nodes while they leave. @param left rejects when one cannot */
+  /**
+   * Watches for the goodbyes of nodes while they leave.
+   * @param left rejects when one cannot
+   */
   async goodbyes(urls: readonly string[], left: Promise<unknown>): Promise<void> {
     const { kill, sampleIntervalSeconds, timeoutSeconds } = this.#flags
     const missing = new Set(urls)
@@ -125,7 +131,8 @@ class HubWatch {
     })
     // Thrown below.
     ended.catch(() => {})
-    // The hub remembers a goodbye for a few seconds only: on a busy machine, the first is forgotten before the last node has stopped.
+    // The hub remembers a goodbye for a few seconds only: on a busy machine, the first is forgotten
+    // before the last node has stopped.
     const patienceSeconds = Math.max(timeoutSeconds, GOODBYE_SECONDS_MIN)
     do {
       await pause(sampleIntervalSeconds, this.#run.signal)
@@ -139,7 +146,10 @@ class HubWatch {
     if (!kill) this.withoutGoodbye.push(...missing)
   }
 
-  /** Waits until only the nodes that are up are shown. @returns false when time ran out */
+  /**
+   * Waits until only the nodes that are up are shown.
+   * @returns false when time ran out
+   */
   async settled(): Promise<boolean> {
     const { kill, sampleIntervalSeconds, timeoutSeconds } = this.#flags
     const startMs = performance.now()

@@ -1,4 +1,7 @@
-/** How fast, and how reliably, a resolver answers questions about services while several clients ask. */
+/**
+ * How fast, and how reliably, a resolver answers questions about services while several clients
+ * ask.
+ */
 import { createSeededRandom } from '../../base/index.ts'
 import { connect } from '../../client-node.ts'
 import { createDurations } from '../logs/durations.ts'

@@ -1,4 +1,7 @@
-/** What the two discovery probes share: starting the nodes, and looking at what they know until that is enough or the time is over. */
+/**
+ * What the two discovery probes share: starting the nodes, and looking at what they know until that
+ * is enough or the time is over.
+ */
 import type { SocketFabric, Topology } from '../../testing/index.ts'
 import { CannotJudgeError, type Finding, type ToolRun } from '../tool.ts'
 import {

@@ -1,4 +1,7 @@
-/** Who knows least, who is known least, and who counts as gone: where to look when nodes do not find one another. */
+/**
+ * Who knows least, who is known least, and who counts as gone: where to look when nodes do not find
+ * one another.
+ */
 import { finalMetrics, type NodeState } from './discovery-sample.ts'
 
 const LISTED_MAX = 10

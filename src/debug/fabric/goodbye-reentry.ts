@@ -1,4 +1,7 @@
-/** Whether a node that said goodbye stays away as long as it should, and a new process at its address may come at once. */
+/**
+ * Whether a node that said goodbye stays away as long as it should, and a new process at its
+ * address may come at once.
+ */
 import type { Node } from '../../node/index.ts'
 import type { SocketFabric } from '../../testing/index.ts'
 import { inSnakeCase } from '../report.ts'
@@ -156,7 +159,9 @@ function readmissionBy(observer: string, timeline: readonly Sighting[], isNewIns
   return { observer, readmitted_at_seconds: seen?.elapsed_seconds ?? null }
 }
 
-/** What observers did during the grace period with a node that should stay away; each problem once. */
+/**
+ * What observers did during the grace period with a node that should stay away; each problem once.
+ */
 function breachesOfGrace(
   url: string,
   goodbyeAt: number,

@@ -1,6 +1,7 @@
 /**
- * A fabric in three tiers: in each region all nodes dial its first, the coordinator, and each coordinator dials one of the tier above. Does news of the
- * top reach all, also after coordinators have failed?
+ * A fabric in three tiers: in each region all nodes dial its first, the coordinator, and each
+ * coordinator dials one of the tier above. Does news of the top reach all, also after coordinators
+ * have failed?
  */
 import type { SocketFabric, Topology } from '../../testing/index.ts'
 import { rounded } from '../report.ts'
@@ -112,7 +113,10 @@ export async function probeHierarchy(
 
 export type HierarchyReport = Awaited<ReturnType<typeof probeHierarchy>>
 
-/** The nodes, coordinators before those that dial them. @internal */
+/**
+ * The nodes, coordinators before those that dial them.
+ * @internal
+ */
 export function hierarchyPlaces(): readonly Place[] {
   const places: Place[] = []
   const coordinators: number[][] = []
@@ -139,7 +143,10 @@ export function hierarchyPlaces(): readonly Place[] {
   return places
 }
 
-/** Below the top, one of each tier. @internal */
+/**
+ * Below the top, one of each tier.
+ * @internal
+ */
 export function failingCoordinators(places: readonly Place[]): number[] {
   return places.flatMap(({ isCoordinator, region, tier }, index) =>
     isCoordinator && tier !== TOP && region === 1 ? [index] : [],

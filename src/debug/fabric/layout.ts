@@ -1,4 +1,7 @@
-/** Which nodes are dialled first, by the names that the guide has for it. All nodes can reach one another. */
+/**
+ * Which nodes are dialled first, by the names that the guide has for it. All nodes can reach one
+ * another.
+ */
 import { ring, type Topology } from '../../testing/index.ts'
 
 export const shapes = ['STAR_HUB', 'LINEAR_CHAIN', 'RING', 'MULTI_HUB'] as const

@@ -1,4 +1,7 @@
-/** The fabric of the discovery harnesses: nodes that offer the services of a market, and resolvers that answer questions about them. */
+/**
+ * The fabric of the discovery harnesses: nodes that offer the services of a market, and resolvers
+ * that answer questions about them.
+ */
 import { connect } from '../../client-node.ts'
 import type { SettingsInput } from '../../node/index.ts'
 import { type SocketFabric, waitUntil } from '../../testing/index.ts'
@@ -36,7 +39,10 @@ export interface MarketOptions {
   readonly signal: AbortSignal
 }
 
-/** Starts the fabric, and hands it over when the questions have answers. @throws CannotJudgeError */
+/**
+ * Starts the fabric, and hands it over when the questions have answers.
+ * @throws CannotJudgeError
+ */
 export async function withMarket<T>(
   options: MarketOptions,
   use: (market: Market) => Promise<T>,

@@ -1,4 +1,7 @@
-/** How long it takes until a function that one node registers is known to all, by the number of nodes. */
+/**
+ * How long it takes until a function that one node registers is known to all, by the number of
+ * nodes.
+ */
 import { rounded } from '../report.ts'
 import {
   CannotJudgeError,

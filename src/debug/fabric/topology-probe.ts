@@ -1,4 +1,7 @@
-/** Whether nodes that are arranged in a certain way know one another in time, and what they know at the end. */
+/**
+ * Whether nodes that are arranged in a certain way know one another in time, and what they know at
+ * the end.
+ */
 import { countOption, defineTool, numberOption, secondsOption } from '../tool.ts'
 import { allMeasures, finalMetrics, meets, type Threshold } from './discovery-sample.ts'
 import { watchDiscovery } from './discovery-watch.ts'

@@ -1,4 +1,6 @@
-/** An analyser takes the diagnostic lines of a log one by one, and keeps only what its report needs. */
+/**
+ * An analyser takes the diagnostic lines of a log one by one, and keeps only what its report needs.
+ */
 import type { Finding } from '../tool.ts'
 import { type DiagnosticLine, parseDiagnosticLine } from './diagnostic-line.ts'
 import { eachLine } from './each-line.ts'

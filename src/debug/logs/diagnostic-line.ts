@@ -1,7 +1,9 @@
 /**
- * Lines of the diagnostic channels (`[DIAG_PEER_DIAL] node=… targets=9 …`), as nodes of this version and Python nodes write them.
+ * Lines of the diagnostic channels (`[DIAG_PEER_DIAL] node=… targets=9 …`), as nodes of this
+ * version and Python nodes write them.
  *
- * Fields are found by their names, so their order does not matter, and neither do fields that a tool does not know.
+ * Fields are found by their names, so their order does not matter, and neither do fields that a
+ * tool does not know.
  */
 import { stripVTControlCharacters } from 'node:util'
 
@@ -52,7 +54,10 @@ function recordOf(line: string): { readonly at: string; readonly text: string } 
   return { at: TIME.exec(text)?.[0] ?? '', text }
 }
 
-/** Parted by blanks. Text of an error has blanks too, and ends the line; on Raft lines the term follows it. */
+/**
+ * Parted by blanks. Text of an error has blanks too, and ends the line; on Raft lines the term
+ * follows it.
+ */
 function readFields(text: string, words: string[], fields: Map<string, string>): void {
   let last: string | undefined
   for (let at = 0; at < text.length; ) {

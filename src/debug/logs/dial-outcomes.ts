@@ -1,4 +1,7 @@
-/** How dials went, by the lines of MPREG_DEBUG_PEER_DIAL and MPREG_DEBUG_DISCOVERY_LOOP: why they failed, how long they took, who knows least. */
+/**
+ * How dials went, by the lines of MPREG_DEBUG_PEER_DIAL and MPREG_DEBUG_DISCOVERY_LOOP: why they
+ * failed, how long they took, who knows least.
+ */
 import { copiedText } from '../../base/index.ts'
 import { pairs } from '../report.ts'
 import { defineTool } from '../tool.ts'

@@ -1,4 +1,7 @@
-/** Whether the dial scheduler of nodes keeps up: many peers due and few dialled is starvation; no parallel dials while many wait is pressure. */
+/**
+ * Whether the dial scheduler of nodes keeps up: many peers due and few dialled is starvation; no
+ * parallel dials while many wait is pressure.
+ */
 import { pairs, rounded } from '../report.ts'
 import { countOption, defineTool } from '../tool.ts'
 import { analysed } from './analyser.ts'

@@ -1,4 +1,7 @@
-/** Rounds in which the dial scheduler had candidates, dialled none, and had as many connections as it wanted: it rests while nodes are unknown. */
+/**
+ * Rounds in which the dial scheduler had candidates, dialled none, and had as many connections as
+ * it wanted: it rests while nodes are unknown.
+ */
 import { countOption, defineTool } from '../tool.ts'
 import { analysed } from './analyser.ts'
 import type { DiagnosticLine } from './diagnostic-line.ts'

@@ -1,11 +1,17 @@
-/** Percentiles of any number of durations, to the microsecond. Logs give milliseconds, so there are few different ones to keep. */
+/**
+ * Percentiles of any number of durations, to the microsecond. Logs give milliseconds, so there are
+ * few different ones to keep.
+ */
 export type DurationSummary = NonNullable<ReturnType<ReturnType<typeof createDurations>['summary']>>
 
 export function createDurations() {
   const counts = new Map<number, number>()
   let count = 0
 
-  /** Seconds; 0 without any. @param share 0.95: the value that 95 % do not exceed */
+  /**
+   * Seconds; 0 without any.
+   * @param share 0.95: the value that 95 % do not exceed
+   */
   function at(share: number): number {
     const index = Math.round((count - 1) * share)
     let passed = 0

@@ -4,7 +4,10 @@ import { TextDecoder } from 'node:util'
 import { CannotJudgeError } from '../tool.ts'
 
 const CHUNK_BYTES = 256 * 1024
-/** The rest of a longer line is skipped: no tool needs it, and a file without line ends must not fill the memory. */
+/**
+ * The rest of a longer line is skipped: no tool needs it, and a file without line ends must not
+ * fill the memory.
+ */
 const LINE_CHARACTERS_MAX = 1_000_000
 
 /**

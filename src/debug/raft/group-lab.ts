@@ -1,4 +1,7 @@
-/** A Raft group that a tool starts: nodes in its process, on loopback, whose programs share a list of commands. */
+/**
+ * A Raft group that a tool starts: nodes in its process, on loopback, whose programs share a list
+ * of commands.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

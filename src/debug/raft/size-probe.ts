@@ -1,4 +1,7 @@
-/** Whether a Raft group of a given size starts, elects one leader, and brings commands to all members. */
+/**
+ * Whether a Raft group of a given size starts, elects one leader, and brings commands to all
+ * members.
+ */
 import { pause, secondsSince, settled } from '../fabric/lab.ts'
 import { inSnakeCase } from '../report.ts'
 import { countOption, defineTool, type FlagsOf, type OptionTable, secondsOption } from '../tool.ts'

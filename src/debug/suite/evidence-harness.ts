@@ -1,6 +1,6 @@
 /**
- * Repeats tests and leaves the evidence: a log of each run, the verdict of each test, and texts that point to causes. A run that takes too long is
- * ended with all its processes.
+ * Repeats tests and leaves the evidence: a log of each run, the verdict of each test, and texts
+ * that point to causes. A run that takes too long is ended with all its processes.
  */
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** How often each test passed, failed and ran out of time, over several reports of the evidence harness. */
+/**
+ * How often each test passed, failed and ran out of time, over several reports of the evidence
+ * harness.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { readReport } from '../report.ts'
 import { CannotJudgeError, defineTool } from '../tool.ts'

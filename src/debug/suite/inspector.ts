@@ -1,6 +1,6 @@
 /**
- * Asks a Node.js process what it does, by its inspector. That answers even while a function blocks the event loop, because V8 interrupts the function
- * for it.
+ * Asks a Node.js process what it does, by its inspector. That answers even while a function blocks
+ * the event loop, because V8 interrupts the function for it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 

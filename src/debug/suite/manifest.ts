@@ -1,4 +1,7 @@
-/** What to run, how often and how: a manifest, which is a file kept with the project, or the flags of a command line. */
+/**
+ * What to run, how often and how: a manifest, which is a file kept with the project, or the flags
+ * of a command line.
+ */
 import { nearestName } from '../../telemetry/index.ts'
 import { readReport } from '../report.ts'
 import { CannotJudgeError } from '../tool.ts'
@@ -27,7 +30,10 @@ const STAR_OF_TWENTY = `${LONG_TESTS}::discovery::twenty nodes in a star converg
 /** Arguments for the runner that find the long tests, unless others are given. */
 const PRESET_RUNNER_ARGS = ['--config=vitest.long.config.ts']
 
-/** Lists of long tests that are wanted often. @internal */
+/**
+ * Lists of long tests that are wanted often.
+ * @internal
+ */
 export const presets: Readonly<Record<string, readonly string[]>> = {
   'auto20-only': [STAR_OF_TWENTY],
   'auto20-chain': [

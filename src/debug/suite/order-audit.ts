@@ -1,4 +1,7 @@
-/** Whether the tests that there are, and their verdicts, depend on the order of their files: then files leave something behind that others see. */
+/**
+ * Whether the tests that there are, and their verdicts, depend on the order of their files: then
+ * files leave something behind that others see.
+ */
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createSeededRandom } from '../../base/index.ts'

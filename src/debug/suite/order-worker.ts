@@ -1,5 +1,6 @@
 /**
- * Lists or runs tests with the files in a given order, all in one process. Vitest has no option for the order of files, only an interface for programs.
+ * Lists or runs tests with the files in a given order, all in one process. Vitest has no option for
+ * the order of files, only an interface for programs.
  *
  *     node order-worker.ts '{"files":[…],"runnerArgs":[…],"mode":"list","output":"out.json"}'
  */

@@ -21,7 +21,10 @@ export class ProcessGroup {
   readonly pid: number
   /** The exit code of the command; null if a signal ended it, or if it could not be started. */
   readonly ended: Promise<number | null>
-  /** Begins with the mark of the run that this one is part of, if any, so that both find its processes. */
+  /**
+   * Begins with the mark of the run that this one is part of, if any, so that both find its
+   * processes.
+   */
   readonly #mark = `${process.env[MARK] ?? ''}/${process.pid}-${performance.now()}`
 
   /** Starts a command whose output is appended to a log. */

@@ -1,4 +1,7 @@
-/** What the output of a test runner reports: failures with their errors, and the summary. Reads Vitest and pytest. */
+/**
+ * What the output of a test runner reports: failures with their errors, and the summary. Reads
+ * Vitest and pytest.
+ */
 import { stripVTControlCharacters } from 'node:util'
 import { copiedText } from '../../base/index.ts'
 import { eachLine } from '../logs/each-line.ts'
@@ -22,7 +25,10 @@ export interface RunnerLog {
   readonly short_failure_line: string | null
   readonly summary_line: string | null
   readonly pattern_hits: readonly SignatureCount[]
-  /** Ports, timers and processes that tests left open, as Vitest's `--detectAsyncLeaks` reports them. */
+  /**
+   * Ports, timers and processes that tests left open, as Vitest's `--detectAsyncLeaks` reports
+   * them.
+   */
   readonly leaks: readonly { readonly resource: string; readonly file: string }[]
 }
 
@@ -106,7 +112,10 @@ class FailureReader {
   }
 }
 
-/** Reads ` FAIL  |project| file > suite > test`; without a test, it is a file that could not be loaded. */
+/**
+ * Reads ` FAIL |project| file > suite > test`; without a test, it is a file that could not be
+ * loaded.
+ */
 function failedInVitest(line: string): { readonly nodeid: string; readonly isTest: boolean } {
   const [file = '', ...titles] = line
     .trim()

@@ -1,6 +1,6 @@
 /**
- * Runs tests and watches their log. If it stops growing, the tool writes down what every process of the run does, names the function that blocks,
- * and ends the run.
+ * Runs tests and watches their log. If it stops growing, the tool writes down what every process of
+ * the run does, names the function that blocks, and ends the run.
  */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * Names of tests as manifests and reports have them: `<file>::<suite>::<test>`. Suites may nest. A file alone names all its tests, and a suite all
- * tests in it.
+ * Names of tests as manifests and reports have them: `<file>::<suite>::<test>`. Suites may nest. A
+ * file alone names all its tests, and a suite all tests in it.
  */
 import { relative, sep } from 'node:path'
 
@@ -31,8 +31,8 @@ export function covers(id: string, testId: string): boolean {
 }
 
 /**
- * The pattern for Vitest's `-t`, which it compares with the names joined by ` > `. Undefined if a whole file is wanted: the pattern applies to all
- * files, so then all run as a whole.
+ * The pattern for Vitest's `-t`, which it compares with the names joined by ` > `. Undefined if a
+ * whole file is wanted: the pattern applies to all files, so then all run as a whole.
  */
 export function namePattern(ids: readonly string[]): string | undefined {
   const names = ids.map((id) => parseTestId(id).names)

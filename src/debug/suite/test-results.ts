@@ -26,7 +26,10 @@ interface VitestReport {
   }[]
 }
 
-/** Tests that ran, and files that could not be loaded. Empty if the run ended before Vitest wrote its report. */
+/**
+ * Tests that ran, and files that could not be loaded. Empty if the run ended before Vitest wrote
+ * its report.
+ */
 export async function readTestResults(file: string): Promise<TestResult[]> {
   let report: VitestReport
   try {

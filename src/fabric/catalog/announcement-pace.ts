@@ -1,9 +1,12 @@
 /**
- * How often a node repeats its announcements. Pure formulas: in a larger fabric, nodes repeat them earlier and more spread out; while gossip has a
- * backlog, less often.
+ * How often a node repeats its announcements. Pure formulas: in a larger fabric, nodes repeat them
+ * earlier and more spread out; while gossip has a backlog, less often.
  */
 
-/** Seconds until an announcement is repeated. @param hint estimated number of nodes in the fabric */
+/**
+ * Seconds until an announcement is repeated.
+ * @param hint estimated number of nodes in the fabric
+ */
 export function refreshAgeSeconds(ttlSeconds: number, hint: number): number {
   const ttl = Math.max(1, ttlSeconds)
   if (hint >= 30) return Math.max(4, 0.25 * ttl)
@@ -41,7 +44,10 @@ function intervalSeconds(
   return Math.min(longest, calm * backPressure(queued / hint, hint))
 }
 
-/** Factor on intervals while messages wait. @param queuedPerNode waiting catalog messages for each node of the fabric */
+/**
+ * Factor on intervals while messages wait.
+ * @param queuedPerNode waiting catalog messages for each node of the fabric
+ */
 function backPressure(queuedPerNode: number, hint: number): number {
   if (hint < 30) return queuedPerNode >= 20 ? 1.5 : 1
   if (queuedPerNode >= 30) return 4
@@ -50,7 +56,10 @@ function backPressure(queuedPerNode: number, hint: number): number {
   return queuedPerNode >= 5 ? 1.5 : 1
 }
 
-/** Share of an interval that is added to it, 0 to 0.099. It is always the same for a node, so nodes that started together drift apart. */
+/**
+ * Share of an interval that is added to it, 0 to 0.099. It is always the same for a node, so nodes
+ * that started together drift apart.
+ */
 export function jitterFraction(nodeId: string): number {
   let sum = 0
   for (const character of nodeId) sum += character.codePointAt(0) as number

@@ -1,8 +1,9 @@
 /**
  * Announces what this node offers, whenever that changes and again before it expires.
  *
- * Other parts own the data (function registry, exchange, queues): they provide functions to read it, and report when it may have changed. All
- * changes of one turn become one delta. Nodes that know this one by its versioned record only need a sign of life now and then; those that use time
+ * Other parts own the data (function registry, exchange, queues): they provide functions to read
+ * it, and report when it may have changed. All changes of one turn become one delta. Nodes that
+ * know this one by its versioned record only need a sign of life now and then; those that use time
  * stamps get everything again, with new ones.
  */
 import { afterAbout, type Cancel, type Env } from '../../base/index.ts'
@@ -36,7 +37,10 @@ import {
   keyOf,
 } from './kinds.ts'
 
-/** An entry before it is announced: the announcer adds owner and time. The catalog's TTL holds unless the entry has its own. */
+/**
+ * An entry before it is announced: the announcer adds owner and time. The catalog's TTL holds
+ * unless the entry has its own.
+ */
 export type Offer<E extends CatalogEntry> = Omit<
   E,
   'node_id' | 'cluster_id' | 'advertised_at' | 'ttl_seconds'
@@ -82,7 +86,10 @@ const SHORT_LIVED = 'short-lived services'
 /** A life of less than a second is no reason for a storm. */
 const RENEWAL_MS_MIN = 333
 
-/** The kinds that the catalog loop refreshes. Topics, the node and the cache's profile have intervals of their own. */
+/**
+ * The kinds that the catalog loop refreshes. Topics, the node and the cache's profile have
+ * intervals of their own.
+ */
 const REFRESHED: readonly CatalogKind[] = ['functions', 'services', 'queues', 'caches']
 
 export class Announcer {
@@ -162,14 +169,20 @@ export class Announcer {
     if (isChanged) this.#deps.publish(delta)
   }
 
-  /** Reports that the entries of a kind may have changed; they are checked before the turn ends. Has no effect before the start. */
+  /**
+   * Reports that the entries of a kind may have changed; they are checked before the turn ends. Has
+   * no effect before the start.
+   */
   changed(kind: CatalogKind): void {
     if (!this.#isRunning) return
     this.#touched.add(kind)
     this.#flushSoon()
   }
 
-  /** Reports a new or changed entry. It is announced before the turn ends, and the cost does not depend on the other entries. */
+  /**
+   * Reports a new or changed entry. It is announced before the turn ends, and the cost does not
+   * depend on the other entries.
+   */
   offer<K extends CatalogKind>(kind: K, item: Offer<EntryOfKind[K]>): void {
     if (!this.#isRunning) return
     if (this.#deps.offers.holdsBack?.(kind) === true) {
@@ -199,14 +212,20 @@ export class Announcer {
     this.#report = source
   }
 
-  /** Gives a sign of life, also before its time when the report has changed. Has no effect before the start. */
+  /**
+   * Gives a sign of life, also before its time when the report has changed. Has no effect before
+   * the start.
+   */
   beat(): void {
     if (!this.#isRunning) return
     this.#local.renew(this.#report())
     this.#counters.beats++
   }
 
-  /** Announces everything again, as if it were new to others. @returns the number of entries. Has no effect before the start. */
+  /**
+   * Announces everything again, as if it were new to others.
+   * @returns the number of entries. Has no effect before the start.
+   */
   announceAgain(): number {
     if (!this.#isRunning) return 0
     this.#announceChanges(CATALOG_KINDS)
@@ -228,7 +247,10 @@ export class Announcer {
     return {
       running: this.#isRunning,
       ...this.#counters,
-      /** Local functions that can not be announced, because the fabric maps their name or id differently. */
+      /**
+       * Local functions that can not be announced, because the fabric maps their name or id
+       * differently.
+       */
       functions_in_conflict: this.#conflicts.size,
     }
   }
@@ -262,7 +284,10 @@ export class Announcer {
     this.#cancelFlush ??= this.#deps.env.timers.after(0, () => this.flush())
   }
 
-  /** Updates the own record and announces what changed, if anything, together with this node's descriptor. */
+  /**
+   * Updates the own record and announces what changed, if anything, together with this node's
+   * descriptor.
+   */
   #announceChanges(kinds: readonly CatalogKind[]): boolean {
     for (const kind of kinds) this.#review(kind)
     const { changed: isChanged, delta } = this.#local.commit()
@@ -303,7 +328,10 @@ export class Announcer {
     return { ...entry, resources: [...(entry as FunctionEntry).resources].sort(compareCodePoints) }
   }
 
-  /** A function whose name belongs to another node stays local until the name is free; each check of the functions tries again. */
+  /**
+   * A function whose name belongs to another node stays local until the name is free; each check of
+   * the functions tries again.
+   */
   #noteConflicts(found: readonly FunctionConflictError[]): void {
     const before = this.#conflicts
     this.#conflicts = new Set(found.map(({ message }) => message))
@@ -326,7 +354,10 @@ export class Announcer {
     if (!this.#announceChanges([kind])) this.#refresh([kind])
   }
 
-  /** Announces all entries of these kinds again, with new time stamps. @returns their number */
+  /**
+   * Announces all entries of these kinds again, with new time stamps.
+   * @returns their number
+   */
   #refresh(kinds: readonly CatalogKind[]): number {
     const { env } = this.#deps
     const draft = draftDelta()
@@ -349,7 +380,10 @@ export class Announcer {
     return refreshed
   }
 
-  /** Services may have a shorter life than the catalog's: nodes that go by time stamps would forget them between two announcements. */
+  /**
+   * Services may have a shorter life than the catalog's: nodes that go by time stamps would forget
+   * them between two announcements.
+   */
   #renewServices(): void {
     const { ttlSeconds } = this.#options
     this.#timers.get(SHORT_LIVED)?.()
@@ -366,7 +400,10 @@ export class Announcer {
     this.#timers.set(SHORT_LIVED, cancel)
   }
 
-  /** The announced entries of a kind, with the present time. The record keeps its entries: for nodes that follow it, nothing has changed. */
+  /**
+   * The announced entries of a kind, with the present time. The record keeps its entries: for nodes
+   * that follow it, nothing has changed.
+   */
   #stamped<K extends CatalogKind>(kind: K): EntryOfKind[K][] {
     const advertised_at = this.#deps.env.clock.wall()
     return this.#local.entries(kind).map((entry) => ({ ...entry, advertised_at }))

@@ -1,7 +1,9 @@
 /**
- * Applies changes that come by gossip: removals, and entries with time stamps, of which the latest counts.
+ * Applies changes that come by gossip: removals, and entries with time stamps, of which the latest
+ * counts.
  *
- * Any node may send them. But if a node versions its own record, only its own deltas about it are believed.
+ * Any node may send them. But if a node versions its own record, only its own deltas about it are
+ * believed.
  */
 import type { CatalogDelta, FunctionEntry } from '../../wire/index.ts'
 import type { Applied, CatalogRefusal, ChangeSource } from './changes.ts'
@@ -68,7 +70,8 @@ class DeltaApplication {
   remove(kind: CatalogKind, key: CatalogKey): void {
     const store = this.#store
     const batch = this.#batch
-    // The key of a subscription does not name its owner; the stored subscription with this key does.
+    // The key of a subscription does not name its owner; the stored subscription with this key
+    // does.
     const owned = typeof key === 'string' ? store.index.topic(key) : key
     if (owned === undefined) {
       batch.draft.remove(kind, key)

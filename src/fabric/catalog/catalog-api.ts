@@ -71,7 +71,10 @@ export type StampVerdict =
   | 'beat'
   /** It names the state that this node has. */
   | 'known'
-  /** It is older than the state that this node has. An owner that is sent the newer stamp raises its epoch. */
+  /**
+   * It is older than the state that this node has. An owner that is sent the newer stamp raises its
+   * epoch.
+   */
   | 'stale'
   /** The record has ended, was refused, or is too old to accept. */
   | 'unwanted'
@@ -120,10 +123,16 @@ export interface LocalOwner {
   readonly version: number
   readonly epoch: number
   readonly beat: number
-  /** Takes effect with the next commit, and only if the content differs from the announced one. @throws FunctionConflictError */
+  /**
+   * Takes effect with the next commit, and only if the content differs from the announced one.
+   * @throws FunctionConflictError
+   */
   set<K extends CatalogKind>(kind: K, entry: EntryOfKind[K]): void
   remove<K extends CatalogKind>(kind: K, key: KeyOfKind[K]): void
-  /** Makes these the only entries of the kind. Functions whose name or id is taken are left out, and their conflicts returned. */
+  /**
+   * Makes these the only entries of the kind. Functions whose name or id is taken are left out, and
+   * their conflicts returned.
+   */
   replace<K extends CatalogKind>(
     kind: K,
     entries: readonly EntryOfKind[K][],
@@ -132,7 +141,10 @@ export interface LocalOwner {
   commit(): Commit
   /** Removes everything. */
   clear(): Commit
-  /** Announces that this node still lives; nothing else changes. @param report what it reports of itself */
+  /**
+   * Announces that this node still lives; nothing else changes.
+   * @param report what it reports of itself
+   */
   renew(report?: SelfReport): void
   entries<K extends CatalogKind>(kind: K): EntryOfKind[K][]
 }
@@ -142,7 +154,8 @@ export interface Catalog {
   readonly local: LocalOwner
   /**
    * Removals first, then additions. Observers are called even when nothing changed.
-   * @param now Unix seconds at which expiry is judged; for a delta from the network its `sent_at`, so that moderate clock skew voids nothing
+   * @param now Unix seconds at which expiry is judged; for a delta from the network its `sent_at`,
+   *   so that moderate clock skew voids nothing
    * @throws FunctionConflictError for a local function whose name or id is taken
    */
   applyDelta(delta: CatalogDelta, now: number, source: ChangeSource): Applied
@@ -151,10 +164,16 @@ export interface Catalog {
   isVersioned(nodeId: string): boolean
   /** The process behind a versioned record. */
   instanceOf(nodeId: string): string | undefined
-  /** Visits the stamps of all versioned records, the own one included once it has content. A stamp is valid during the visit only. */
+  /**
+   * Visits the stamps of all versioned records, the own one included once it has content. A stamp
+   * is valid during the visit only.
+   */
   eachStamp(visit: (stamp: OwnerStamp) => void): void
   ownerStamp(nodeId: string): OwnerStamp | undefined
-  /** The changes after `since`, or the whole record; undefined when there are none or the record is not known. */
+  /**
+   * The changes after `since`, or the whole record; undefined when there are none or the record is
+   * not known.
+   */
   ownerState(
     nodeId: string,
     since: { readonly epoch: number; readonly version: number } | undefined,
@@ -162,8 +181,8 @@ export interface Catalog {
   /** What to do about a stamp that another node sent. */
   judge(stamp: OwnerStamp, ageMs: number): StampVerdict
   /**
-   * The latest state, here, of the owner of a stamp, ended or not: the answer to a node that holds another one. An owner that counts as gone here
-   * raises its epoch when it gets this stamp.
+   * The latest state, here, of the owner of a stamp, ended or not: the answer to a node that holds
+   * another one. An owner that counts as gone here raises its epoch when it gets this stamp.
    */
   counterStamp(stamp: OwnerStamp): OwnerStamp | undefined
   /** True when the beat was new and renewed the lease. */
@@ -176,7 +195,9 @@ export interface Catalog {
   ): boolean
   /** What the node reported of itself with its latest beat: passed on with it. */
   beatReport(nodeId: string): SelfReport | undefined
-  /** What the node last reported of itself; undefined: it never did. To be read at once, not kept. */
+  /**
+   * What the node last reported of itself; undefined: it never did. To be read at once, not kept.
+   */
   reportOf(nodeId: string): HeardReport | undefined
   /** Milliseconds since any node first received the beat. */
   beatAgeMs(nodeId: string): number | undefined
@@ -205,22 +226,32 @@ export interface Catalog {
   list<K extends CatalogKind>(kind: K): EntryOfKind[K][]
   /** Live entries of all kinds, without copying. */
   each(visit: (entry: AnyEntry) => void, isWanted?: (nodeId: string) => boolean): void
-  /** The entry for nodes that use time stamps: with the latest sign of life of its owner as its time. */
+  /**
+   * The entry for nodes that use time stamps: with the latest sign of life of its owner as its
+   * time.
+   */
   announced<E extends CatalogEntry>(entry: E): E
   /** Rises with each change that a query could see, except expiry between two prunings. */
   readonly generation: number
 
   /**
    * Removes a node that said goodbye and keeps its older announcements out for one catalog TTL.
-   * @param clusterIds clusters whose descriptor of the node is removed even where none is known here
+   * @param clusterIds clusters whose descriptor of the node is removed even where none is known
+   *   here
    * @returns the removals, for the others; undefined for the own node
    */
   departNode(nodeId: string, clusterIds: readonly string[], now: number): CatalogDelta | undefined
   /** Admits a departed node again, after a new process of it was met. */
   welcome(nodeId: string): void
-  /** Deletes what has expired. Meant for a timer. @param now Unix seconds */
+  /**
+   * Deletes what has expired. Meant for a timer.
+   * @param now Unix seconds
+   */
   prune(now: number): CatalogCounts
-  /** Applies the present policy: an entry that it no longer allows is removed, or hidden where its record must stay whole. */
+  /**
+   * Applies the present policy: an entry that it no longer allows is removed, or hidden where its
+   * record must stay whole.
+   */
   reviewPolicy(): CatalogCounts
   /** Live entries, as they are stored or sent to a new neighbour. */
   snapshotDocument(now: number): CatalogSnapshot

@@ -1,13 +1,18 @@
 /**
- * The routing catalog: which node offers which functions, subscriptions, queues, services and caches, as far as this node knows.
+ * The routing catalog: which node offers which functions, subscriptions, queues, services and
+ * caches, as far as this node knows.
  *
- * Knowledge comes in two ways. Deltas (apply-delta.ts) are what every node of the fabric sends: entries with time stamps, of which the fresher
- * counts, and removals. Owner updates (versioned-owners.ts) are exchanged by nodes that version what they offer: a record with an epoch, a version
- * and a lease, of which the later counts. Once a node is known by such a record, deltas about it count only when it sends them itself.
+ * Knowledge comes in two ways. Deltas (apply-delta.ts) are what every node of the fabric sends:
+ * entries with time stamps, of which the fresher counts, and removals. Owner updates
+ * (versioned-owners.ts) are exchanged by nodes that version what they offer: a record with an
+ * epoch, a version and a lease, of which the later counts. Once a node is known by such a record,
+ * deltas about it count only when it sends them itself.
  *
- * Its state is in entry-store.ts, its queries are in queries.ts, and changes of many entries in maintenance.ts.
+ * Its state is in entry-store.ts, its queries are in queries.ts, and changes of many entries in
+ * maintenance.ts.
  *
- * Each refusal has a typed reason, listed in the result and counted. The catalog sends nothing: its observers do.
+ * Each refusal has a typed reason, listed in the result and counted. The catalog sends nothing: its
+ * observers do.
  */
 import { applyDelta } from './apply-delta.ts'
 import type { Catalog, CatalogDeps, CatalogOptions, HeardReport } from './catalog-api.ts'
@@ -43,7 +48,8 @@ export function createCatalog(deps: CatalogDeps, options: CatalogOptions = {}): 
     },
     instanceOf: (nodeId) => owners.get(nodeId)?.instance_id || undefined,
     eachStamp(visit) {
-      // Passes the records themselves, not copies: a digest reads thousands, several times a second.
+      // Passes the records themselves, not copies: a digest reads thousands, several times a
+      // second.
       for (const record of owners.values()) if (isShared(record)) visit(record)
     },
     ownerStamp: (nodeId) => sharedRecord(nodeId)?.stamp(),

@@ -1,7 +1,7 @@
 /**
- * Log lines for changes of the catalog, for two readers. Those who ask why routing decides as it does (`fabric.router`) get one line for each
- * update that changed something, or of which something was refused. Those who ask where a function went (`cluster`) get the functions and nodes by
- * name.
+ * Log lines for changes of the catalog, for two readers. Those who ask why routing decides as it
+ * does (`fabric.router`) get one line for each update that changed something, or of which something
+ * was refused. Those who ask where a function went (`cluster`) get the functions and nodes by name.
  */
 import type { LogScope } from '../../base/index.ts'
 import type { CatalogDelta, NodeRemoval } from '../../wire/index.ts'

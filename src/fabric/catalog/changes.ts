@@ -4,7 +4,9 @@ import type { CatalogCounts } from './delta.ts'
 import type { CatalogEntry, CatalogKey, CatalogKind } from './kinds.ts'
 import type { PolicyRefusal } from './policy.ts'
 
-/** Where a change comes from; `from` is the peer at the other end of the link, not the first sender. */
+/**
+ * Where a change comes from; `from` is the peer at the other end of the link, not the first sender.
+ */
 export type ChangeSource =
   | { readonly kind: 'local' }
   | { readonly kind: 'gossip'; readonly from: string }
@@ -59,7 +61,10 @@ export interface Applied {
   readonly counts: CatalogCounts
   /** Whether anything was added, removed or refreshed, or a record's version rose. */
   readonly changed: boolean
-  /** The changes that passed the checks of policy, ownership and age, including additions that change nothing. */
+  /**
+   * The changes that passed the checks of policy, ownership and age, including additions that
+   * change nothing.
+   */
   readonly delta: CatalogDelta
   /** The first of them; all are counted. */
   readonly refused: readonly Refused[]

@@ -8,7 +8,9 @@ import {
   REMOVALS_OF,
 } from './kinds.ts'
 
-/** Entries of each kind that were added (or took the place of an older announcement) and removed. */
+/**
+ * Entries of each kind that were added (or took the place of an older announcement) and removed.
+ */
 export type CatalogCounts = { [K in `${CatalogKind}_added` | `${CatalogKind}_removed`]: number }
 
 const NO_COUNTS = Object.fromEntries(

@@ -1,8 +1,10 @@
 /**
- * Finds entries by what callers ask for: functions by name and id, subscriptions by topic, queues and services by name.
+ * Finds entries by what callers ask for: functions by name and id, subscriptions by topic, queues
+ * and services by name.
  *
- * It contains visible entries only, each once. A name has one entry or a list of them: every node of a fabric offers the same two dozen functions, and a
- * set of as many takes three times the memory.
+ * It contains visible entries only, each once. A name has one entry or a list of them: every node
+ * of a fabric offers the same two dozen functions, and a set of as many takes three times the
+ * memory.
  */
 import { TopicTrie } from '../../base/index.ts'
 import type {
@@ -80,7 +82,10 @@ export class EntryIndex {
   readonly #topics = new Map<string, TopicEntry>()
   /** Names of functions by their ids, where the two differ. */
   readonly #nameOfId = new Map<string, string>()
-  /** Subscription ids by pattern. Created on first use: a node without publishers never matches a topic. */
+  /**
+   * Subscription ids by pattern. Created on first use: a node without publishers never matches a
+   * topic.
+   */
   #trie: TopicTrie<string> | undefined
 
   /** The subscription that has this id. */

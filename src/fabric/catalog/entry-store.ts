@@ -1,9 +1,10 @@
 /**
  * The entries of all owners, and the one way to change them: begin a batch, fill it, finish it.
  *
- * An entry is visible or hidden: a record with versions must stay whole to be passed on, even if a policy or another owner's claim hides one of its
- * entries. The index holds visible entries only. apply-delta.ts decides which changes of entries with time stamps are accepted, versioned-owners.ts
- * decides it for records with versions.
+ * An entry is visible or hidden: a record with versions must stay whole to be passed on, even if a
+ * policy or another owner's claim hides one of its entries. The index holds visible entries only.
+ * apply-delta.ts decides which changes of entries with time stamps are accepted,
+ * versioned-owners.ts decides it for records with versions.
  */
 import type { Env } from '../../base/index.ts'
 import type { FunctionEntry, NodeEntry, TopicEntry } from '../../wire/index.ts'
@@ -126,7 +127,8 @@ export class EntryStore {
   }
 
   /**
-   * Adds an entry to a record, or replaces the one with its key. A record with versions also keeps an entry that may not be visible, hidden.
+   * Adds an entry to a record, or replaces the one with its key. A record with versions also keeps
+   * an entry that may not be visible, hidden.
    * @returns false when the entry was refused
    */
   put(
@@ -289,7 +291,10 @@ export class EntryStore {
     return this.#entriesTotal >= this.#entriesMax ? 'entries_max' : undefined
   }
 
-  /** Why an entry can not be visible although the policy allows it: another owner holds its name. An older holder of a subscription yields. */
+  /**
+   * Why an entry can not be visible although the policy allows it: another owner holds its name. An
+   * older holder of a subscription yields.
+   */
   #claim(kind: CatalogKind, entry: CatalogEntry): CatalogRefusal | undefined {
     if (kind === 'functions') {
       const { name, function_id } = (entry as FunctionEntry).identity
@@ -348,8 +353,9 @@ export class EntryStore {
   }
 
   /**
-   * Entries without versions, as of Python nodes, are dated by the clock of their node. When the clock here is set ahead, they are still alive; one that
-   * ends too late does no harm, for membership removes nodes that are gone.
+   * Entries without versions, as of Python nodes, are dated by the clock of their node. When the
+   * clock here is set ahead, they are still alive; one that ends too late does no harm, for
+   * membership removes nodes that are gone.
    */
   isOutdated(entry: CatalogEntry, now: number): boolean {
     return (
@@ -365,7 +371,8 @@ export class EntryStore {
   isLiveIn(record: OwnerRecord, entry: CatalogEntry, now: number): boolean {
     if (record === this.own) return true
     if (record.epoch === 0) return !this.isOutdated(entry, now)
-    // One beat renews all entries; an entry with a short life does not disappear between two beats of a living node.
+    // One beat renews all entries; an entry with a short life does not disappear between two beats
+    // of a living node.
     return (
       this.ageMs(record) <= Math.max(entry.ttl_seconds, record.descriptor?.ttl_seconds ?? 0) * 1000
     )

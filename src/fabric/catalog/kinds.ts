@@ -1,8 +1,9 @@
 /**
  * The seven kinds of catalog entries: their keys, and the names of their lists in a delta.
  *
- * An entry's key within the catalog is its owner (`cluster_id`, `node_id`) and what distinguishes it from the owner's other entries of that kind.
- * Only subscriptions have a global key, their id. Removals carry the members of the key and nothing else.
+ * An entry's key within the catalog is its owner (`cluster_id`, `node_id`) and what distinguishes
+ * it from the owner's other entries of that kind. Only subscriptions have a global key, their id.
+ * Removals carry the members of the key and nothing else.
  */
 import {
   type CacheProfileEntry,
@@ -98,7 +99,10 @@ export function keyOf(kind: CatalogKind, entry: CatalogEntry): CatalogKey {
   return key as unknown as CatalogKey
 }
 
-/** The key as text, different for different keys of all kinds of one node. Accepts an entry in place of its key. */
+/**
+ * The key as text, different for different keys of all kinds of one node. Accepts an entry in place
+ * of its key.
+ */
 export function keyText(kind: CatalogKind, key: CatalogKey | CatalogEntry): string {
   return JSON.stringify([kind, ...keyParts(kind, key)])
 }
@@ -115,7 +119,10 @@ function keyParts(kind: CatalogKind, key: CatalogKey | CatalogEntry): readonly u
   return [cluster_id, identity.name, identity.function_id, identity.version, ...resources]
 }
 
-/** Whether an entry has this key, both being of one kind and one node. The same answer as comparing texts, without building them. */
+/**
+ * Whether an entry has this key, both being of one kind and one node. The same answer as comparing
+ * texts, without building them.
+ */
 export function hasKey(
   kind: CatalogKind,
   entry: CatalogEntry,
@@ -179,7 +186,10 @@ export function sameContent<K extends CatalogKind>(
   return write(a) === write({ ...b, advertised_at: a.advertised_at, ttl_seconds: a.ttl_seconds })
 }
 
-/** Whether two values of plain data are equal at every level. @param except members of the top level that may differ */
+/**
+ * Whether two values of plain data are equal at every level.
+ * @param except members of the top level that may differ
+ */
 export function isSame(a: unknown, b: unknown, except?: ReadonlySet<string>): boolean {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false

@@ -1,8 +1,10 @@
 /**
- * The entries of this node: changes are collected, and `commit` applies them as one batch and returns the delta for other nodes.
+ * The entries of this node: changes are collected, and `commit` applies them as one batch and
+ * returns the delta for other nodes.
  *
- * A changed version or resource set is another key. Replacing all entries of a kind therefore removes the keys that are no longer among
- * them in the same delta that adds the new ones, so that no node keeps calling what is gone.
+ * A changed version or resource set is another key. Replacing all entries of a kind therefore
+ * removes the keys that are no longer among them in the same delta that adds the new ones, so that
+ * no node keeps calling what is gone.
  */
 import type { FunctionEntry, SelfReport } from '../../wire/index.ts'
 import type { Commit, LocalOwner } from './catalog-api.ts'
@@ -80,7 +82,8 @@ export class OwnEntries implements LocalOwner {
     kind: K,
     wanted: readonly EntryOfKind[K][],
   ): FunctionConflictError[] {
-    // This runs periodically, also on an idle node. Positions are stable until the commit, and cheaper to compare than keys.
+    // This runs periodically, also on an idle node. Positions are stable until the commit, and
+    // cheaper to compare than keys.
     const record = this.#record
     const positions = wanted.map((entry) => record.find(kind, entry))
     const kept = new Set(positions)
@@ -170,7 +173,10 @@ export class OwnEntries implements LocalOwner {
   }
 }
 
-/** Collected changes by key, and the names and ids of the functions among them: a new one is compared with these, not with every entry. */
+/**
+ * Collected changes by key, and the names and ids of the functions among them: a new one is
+ * compared with these, not with every entry.
+ */
 class PendingChanges {
   readonly #changes = new Map<string, LocalChange>()
   /** Functions that are added: name -> id, and the number of entries with that pair. */

@@ -1,4 +1,7 @@
-/** Changes of the catalog that concern many entries at once: a node left, entries expired, the policy changed, or stored ones come back. */
+/**
+ * Changes of the catalog that concern many entries at once: a node left, entries expired, the
+ * policy changed, or stored ones come back.
+ */
 import type { CatalogDelta, CatalogSnapshot } from '../../wire/index.ts'
 import { applyDelta } from './apply-delta.ts'
 import { type CatalogCounts, draftDelta } from './delta.ts'

@@ -1,8 +1,10 @@
 /**
- * The record of one node: its entries of all kinds and, if the node versions them, the version at which each last changed.
+ * The record of one node: its entries of all kinds and, if the node versions them, the version at
+ * which each last changed.
  *
- * A process may hold a million of these (a thousand simulated nodes that each know a thousand), so a record is two arrays of equal length: the
- * entries, shared with the other nodes that know them, and one number for each. Records of nodes that offer alike share the numbers too. A small record
+ * A process may hold a million of these (a thousand simulated nodes that each know a thousand), so
+ * a record is two arrays of equal length: the entries, shared with the other nodes that know them,
+ * and one number for each. Records of nodes that offer alike share the numbers too. A small record
  * is searched entry by entry; a large one has a map.
  */
 
@@ -23,7 +25,10 @@ import {
 /** Names one state of a versioned record. */
 export interface OwnerStamp {
   readonly node_id: string
-  /** Unix milliseconds of the process start; higher when another node held a later record of an earlier process. */
+  /**
+   * Unix milliseconds of the process start; higher when another node held a later record of an
+   * earlier process.
+   */
   readonly epoch: number
   /** Rises with each change of the content. */
   readonly version: number
@@ -50,15 +55,19 @@ export interface OwnerUpdate extends OwnerStamp {
   readonly report?: SelfReport
   /** The version these changes start from; 0 = from nothing. */
   readonly since: number
-  /** On every piece of a record that is sent whole: the version of the whole. A node that has an older one starts again with the first piece. */
+  /**
+   * On every piece of a record that is sent whole: the version of the whole. A node that has an
+   * older one starts again with the first piece.
+   */
   readonly whole?: number
   readonly entries: readonly OwnerChange[]
   readonly removals: readonly OwnerRemoval[]
 }
 
 /**
- * A record with more entries than this has a map. That takes twice the memory of the rest, and each node has a record of every other: those without
- * much besides the functions that all nodes have do without.
+ * A record with more entries than this has a map. That takes twice the memory of the rest, and each
+ * node has a record of every other: those without much besides the functions that all nodes have do
+ * without.
  */
 const SCANNED_MAX = 64
 
@@ -120,7 +129,10 @@ export class OwnerRecord {
     return CATALOG_KINDS[(this.#stamps[at] as number) & KIND_BITS] as CatalogKind
   }
 
-  /** A hidden entry: kept for other nodes but not offered here, because of a policy or another owner's claim. */
+  /**
+   * A hidden entry: kept for other nodes but not offered here, because of a policy or another
+   * owner's claim.
+   */
   isHiddenAt(at: number): boolean {
     return ((this.#stamps[at] as number) & HIDDEN_BIT) !== 0
   }
@@ -167,7 +179,9 @@ export class OwnerRecord {
     this.#setStamp(at, stampOf(this.kindAt(at), this.versionAt(at), hidden))
   }
 
-  /** The last entry takes the place of the removed one: walk backwards when removing while walking. */
+  /**
+   * The last entry takes the place of the removed one: walk backwards when removing while walking.
+   */
   removeAt(at: number): void {
     this.#positions?.delete(keyText(this.kindAt(at), this.entryAt(at)))
     const entry = this.#entries.pop() as CatalogEntry
@@ -179,7 +193,10 @@ export class OwnerRecord {
     }
   }
 
-  /** Releases the spare room of the arrays. @param like a record whose numbers may be the same */
+  /**
+   * Releases the spare room of the arrays.
+   * @param like a record whose numbers may be the same
+   */
   compact(like?: OwnerRecord): void {
     this.#entries = this.#entries.slice()
     if (like !== undefined && like !== this && sameNumbers(this.#stamps, like.#stamps)) {
@@ -301,8 +318,9 @@ export function versionOfChange(version: number, index: number): number {
 }
 
 /**
- * Cuts an update into a series of updates that each fit and each continue the previous one. Every piece ends at a version, so a receiver that got
- * only the first ones has an earlier state of the record and requests the rest. A version that does not fit alone is not cut.
+ * Cuts an update into a series of updates that each fit and each continue the previous one. Every
+ * piece ends at a version, so a receiver that got only the first ones has an earlier state of the
+ * record and requests the rest. A version that does not fit alone is not cut.
  *
  * @param sizeOf size of one change or removal in any unit
  * @param sizeMax of one piece, in that unit

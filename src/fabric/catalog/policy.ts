@@ -1,8 +1,9 @@
 /**
  * Which entries this node accepts into its catalog.
  *
- * Clusters are the trust boundary: an entry of a cluster that is not allowed is never accepted, and removals of its keys are ignored. Function
- * lists concern foreign clusters only; a federation policy does not restrict the own cluster.
+ * Clusters are the trust boundary: an entry of a cluster that is not allowed is never accepted, and
+ * removals of its keys are ignored. Function lists concern foreign clusters only; a federation
+ * policy does not restrict the own cluster.
  */
 import type { NameSet } from '../../base/index.ts'
 import type { FunctionEntry } from '../../wire/index.ts'
@@ -23,9 +24,15 @@ export interface CatalogPolicyOptions {
   /** Names of foreign functions; empty = all. */
   readonly allowedFunctions?: NameSet
   readonly blockedFunctions?: NameSet
-  /** False for an entry of a foreign cluster in a namespace that belongs to others. Call `Catalog.reviewPolicy` when this changes. */
+  /**
+   * False for an entry of a foreign cluster in a namespace that belongs to others. Call
+   * `Catalog.reviewPolicy` when this changes.
+   */
   readonly allowsNamespace?: (kind: CatalogKind, entry: CatalogEntry) => boolean
-  /** False for a node that is recorded as departed, but not for another process of it, if that is known. */
+  /**
+   * False for a node that is recorded as departed, but not for another process of it, if that is
+   * known.
+   */
   readonly allowsNode?: (
     nodeId: string,
     clusterId: string,

@@ -1,5 +1,6 @@
 /**
- * Queries of the catalog. Answers contain visible entries that are alive now: an expired one may still be stored until the next pruning.
+ * Queries of the catalog. Answers contain visible entries that are alive now: an expired one may
+ * still be stored until the next pruning.
  */
 import { parseVersion, satisfies, type Version } from '../../base/index.ts'
 import type {

@@ -1,8 +1,10 @@
 /**
- * Owners whose records must not come back through other nodes: those that said goodbye, those whose lease ended, and those refused.
+ * Owners whose records must not come back through other nodes: those that said goodbye, those whose
+ * lease ended, and those refused.
  *
- * Gossip still carries the announcements of a node for a while after it has gone. A tombstone remembers up to which announcement they are ignored;
- * a later one shows that the node lives. Tombstones are bounded in time and number.
+ * Gossip still carries the announcements of a node for a while after it has gone. A tombstone
+ * remembers up to which announcement they are ignored; a later one shows that the node lives.
+ * Tombstones are bounded in time and number.
  */
 import { TOMBSTONES_MAX } from './constants.ts'
 
@@ -48,8 +50,9 @@ export function createTombstones() {
 }
 
 /**
- * Whether a tombstone covers a versioned record. After a goodbye, only a later epoch counts: a departed process does not return. After the end of a
- * lease, a later beat counts too: its beats may only have been lost. A refused record is accepted for a new check when it changes.
+ * Whether a tombstone covers a versioned record. After a goodbye, only a later epoch counts: a
+ * departed process does not return. After the end of a lease, a later beat counts too: its beats
+ * may only have been lost. A refused record is accepted for a new check when it changes.
  */
 export function covers(
   stone: Tombstone,

@@ -1,7 +1,9 @@
 /**
- * Records with versions, as nodes that sync exchange them: an epoch for each process, a version for each change, a beat for each sign of life.
+ * Records with versions, as nodes that sync exchange them: an epoch for each process, a version for
+ * each change, a beat for each sign of life.
  *
- * The latest state counts. A record lives as long as its lease, measured by this node's own monotonic clock from its latest beat.
+ * The latest state counts. A record lives as long as its lease, measured by this node's own
+ * monotonic clock from its latest beat.
  */
 import type { SelfReport } from '../../wire/index.ts'
 import type { StampVerdict } from './catalog-api.ts'
@@ -135,7 +137,10 @@ function leaseOf({ ttlSeconds }: EntryStore, { entries }: OwnerUpdate): number {
   )
 }
 
-/** Remembers a refused record, so that it is not requested again until it changes or a while has passed. */
+/**
+ * Remembers a refused record, so that it is not requested again until it changes or a while has
+ * passed.
+ */
 function buryRefused(
   store: EntryStore,
   { node_id, epoch, version, beat }: OwnerUpdate,
@@ -163,7 +168,10 @@ function keepOnly(store: EntryStore, batch: Batch, record: OwnerRecord, update: 
     if (!kept.has(keyText(record.kindAt(at), record.entryAt(at)))) store.take(batch, record, at)
 }
 
-/** True when the beat was new and renewed the lease. @param heardAgeMs since any node first received it */
+/**
+ * True when the beat was new and renewed the lease.
+ * @param heardAgeMs since any node first received it
+ */
 export function heardBeat(
   store: EntryStore,
   nodeId: string,
@@ -195,7 +203,10 @@ export function heardBeat(
   return true
 }
 
-/** Raises the own epoch when another node holds a record of this node that this process did not write. */
+/**
+ * Raises the own epoch when another node holds a record of this node that this process did not
+ * write.
+ */
 function refuteUpdate(store: EntryStore, update: OwnerUpdate): boolean {
   const { own } = store
   if (refute(store, update)) return true
@@ -235,7 +246,10 @@ function raiseEpoch(store: EntryStore, above: number): void {
   store.finish(store.begin({ kind: 'local' }, env.clock.wall()), true, false)
 }
 
-/** What to do with a stamp that another node sent. @param stampAgeMs since any node first received its beat */
+/**
+ * What to do with a stamp that another node sent.
+ * @param stampAgeMs since any node first received its beat
+ */
 export function judge(store: EntryStore, stamp: OwnerStamp, stampAgeMs: number): StampVerdict {
   if (stamp.node_id === store.nodeId) return refute(store, stamp) ? 'stale' : 'known'
   const record = store.owners.get(stamp.node_id)
@@ -255,7 +269,10 @@ function compareWith(record: OwnerRecord, { beat, epoch, version }: OwnerStamp):
   return beat > record.beat ? 'beat' : 'stale'
 }
 
-/** The latest state, here, of the owner of a stamp, ended or not: the answer to a node that holds another one. */
+/**
+ * The latest state, here, of the owner of a stamp, ended or not: the answer to a node that holds
+ * another one.
+ */
 export function counterStamp(store: EntryStore, stamp: OwnerStamp): OwnerStamp | undefined {
   const record = store.owners.get(stamp.node_id)
   if (record !== undefined && record.epoch > 0) return record.stamp()

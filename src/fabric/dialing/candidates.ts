@@ -1,9 +1,11 @@
 /**
- * The nodes that could be dialed: the configured peers, the nodes of the directory, those that vanished without a goodbye, and those that a directory
- * outside the fabric lists. If one is left out, there is a typed reason.
+ * The nodes that could be dialed: the configured peers, the nodes of the directory, those that
+ * vanished without a goodbye, and those that a directory outside the fabric lists. If one is left
+ * out, there is a typed reason.
  *
- * A configured peer may have another name than its node id (a host name, another interface). Once its id is known, the two are one candidate and
- * share one link. A name that leads back to this node is never a candidate again.
+ * A configured peer may have another name than its node id (a host name, another interface). Once
+ * its id is known, the two are one candidate and share one link. A name that leads back to this
+ * node is never a candidate again.
  */
 import type { Clock } from '../../base/index.ts'
 import { compareCodePoints, type NodeEntry } from '../../wire/index.ts'
@@ -34,14 +36,20 @@ export interface CandidateSet {
   readonly candidates: readonly Candidate[]
   /** Vanished nodes: dialed now and then, but not counted for the fabric's size. */
   readonly lost: readonly Candidate[]
-  /** Found outside the fabric, and not in the directory yet, or of another cluster; not counted either. */
+  /**
+   * Found outside the fabric, and not in the directory yet, or of another cluster; not counted
+   * either.
+   */
   readonly found: readonly Candidate[]
   readonly skipped: readonly Skipped[]
 }
 
 /** The facts by which candidates are judged. */
 export interface CandidateFacts {
-  /** The node id for a url; this node's own if the url led back to it; the url itself while the id is unknown. */
+  /**
+   * The node id for a url; this node's own if the url led back to it; the url itself while the id
+   * is unknown.
+   */
   resolve(url: string): string
   nodes(): Iterable<NodeFacts>
   isDeparted(nodeId: string): boolean
@@ -91,7 +99,10 @@ export class Candidates {
   readonly #self: string
   readonly #seedUrls: readonly string[]
   readonly #onLost: ((nodeId: string) => void) | undefined
-  /** The directory as of the last round. A node that is missing from the next one, and sent no goodbye, is lost. */
+  /**
+   * The directory as of the last round. A node that is missing from the next one, and sent no
+   * goodbye, is lost.
+   */
   #known = new Map<string, Known>()
   /** In the order they were lost. */
   readonly #lost = new Map<string, Known & { readonly expiresAtMs: number }>()
@@ -154,7 +165,10 @@ export class Candidates {
     return this.#seedUrls.some((url) => this.#facts.resolve(url) === nodeId)
   }
 
-  /** Replaces the list of urls that were found outside the fabric. @returns whether there are new ones */
+  /**
+   * Replaces the list of urls that were found outside the fabric.
+   * @returns whether there are new ones
+   */
   seek(urls: readonly string[]): boolean {
     const before = new Set(this.#foundUrls)
     this.#foundUrls = [...new Set(urls)]
@@ -194,7 +208,8 @@ export class Candidates {
       skipped.set(nodeId, { ...candidate, reason: 'departed', detail: '' })
       return
     }
-    // A configured peer is dialed whatever the federation's rules, which apply when it has identified itself.
+    // A configured peer is dialed whatever the federation's rules, which apply when it has
+    // identified itself.
     const decision =
       clusterId === undefined || source === 'seed'
         ? undefined
@@ -204,7 +219,10 @@ export class Candidates {
     else chosen.set(nodeId, candidate)
   }
 
-  /** As with configured peers, the federation's rules apply when a node has identified itself: until then, nobody knows its cluster. */
+  /**
+   * As with configured peers, the federation's rules apply when a node has identified itself: until
+   * then, nobody knows its cluster.
+   */
   #foundOutside(
     present: ReadonlyMap<string, Known>,
     chosen: ReadonlyMap<string, Candidate>,

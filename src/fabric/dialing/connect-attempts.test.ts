@@ -6,7 +6,10 @@ import { type ConnectorDeps, createConnector } from './connect-attempts.ts'
 const url = 'ws://127.0.0.1:9001'
 const policy = { retries: 2, baseDelaySeconds: 0.5, timeoutSeconds: 1 }
 
-/** `dialOnce` answers each attempt with what the script says: a connection, or an error after the attempt's whole timeout. */
+/**
+ * `dialOnce` answers each attempt with what the script says: a connection, or an error after the
+ * attempt's whole timeout.
+ */
 function attempts(
   script: readonly ('answers' | 'refuses' | 'is silent')[],
   more: Partial<ConnectorDeps> = {},

@@ -1,5 +1,6 @@
 /**
- * One connection, tried several times: each attempt waits longer than the one before, with doubling pauses between them.
+ * One connection, tried several times: each attempt waits longer than the one before, with doubling
+ * pauses between them.
  *
  * Every attempt is a line on the diagnostic channel of connections.
  */
@@ -13,16 +14,22 @@ import { failureText } from './failure-text.ts'
 export interface ConnectorDeps {
   readonly env: Pick<Env, 'clock' | 'timers' | 'log'>
   readonly diagnostics: Pick<Diagnostics, 'enabled' | 'line'>
-  /** Opens one connection within `timeoutMs`; rejects otherwise, and at once when `signal` aborts. */
+  /**
+   * Opens one connection within `timeoutMs`; rejects otherwise, and at once when `signal` aborts.
+   */
   dialOnce(url: string, timeoutMs: number, signal: AbortSignal): Promise<Connection>
-  /** Open file descriptors of the process and how many it may have; undefined where that can not be known. */
+  /**
+   * Open file descriptors of the process and how many it may have; undefined where that can not be
+   * known.
+   */
   descriptors?(): { readonly used: number; readonly limit: number } | undefined
 }
 
 /**
  * Opens a connection.
  * @param failed an attempt has failed: with one that does not answer, all of them can take minutes
- * @throws TransportConnectionError `Failed to connect to <url> after <n> attempts.`, with the last attempt's error as its cause
+ * @throws TransportConnectionError `Failed to connect to <url> after <n> attempts.`, with the last
+ *   attempt's error as its cause
  * @throws DOMException `AbortError` when `signal` aborts
  */
 export type Connector = (

@@ -1,6 +1,7 @@
 /**
- * How long a peer is not dialed after failed dials. The delay doubles with each failure up to a ceiling. The jitter that spreads the dials of many
- * nodes is derived from the url, so the same fabric behaves the same way twice.
+ * How long a peer is not dialed after failed dials. The delay doubles with each failure up to a
+ * ceiling. The jitter that spreads the dials of many nodes is derived from the url, so the same
+ * fabric behaves the same way twice.
  */
 import {
   LOST_BACKOFF_SECONDS_MIN,

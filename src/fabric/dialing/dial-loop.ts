@@ -1,13 +1,15 @@
 /**
- * Keeps this node linked: dials the configured peers at the start, then checks in rounds which links are missing.
+ * Keeps this node linked: dials the configured peers at the start, then checks in rounds which
+ * links are missing.
  *
  *     const dialing = new Dialing(deps, options)
  *     await dialing.start()              // the configured peers have been tried
  *     dialing.explain()                  // why each candidate is linked, waiting, or left out
  *     dialing.stop()                     // no dial begins, or succeeds, after it
  *
- * A round does not wait for dials that take longer than the pause until the next one: they continue, and count as running dials. So a peer that
- * never answers delays neither the others nor the status that every round sends.
+ * A round does not wait for dials that take longer than the pause until the next one: they
+ * continue, and count as running dials. So a peer that never answers delays neither the others nor
+ * the status that every round sends.
  */
 import {
   type Cancel,
@@ -200,7 +202,10 @@ export class Dialing {
     this.#last = { ...NO_ROUND, targets, interval_seconds }
   }
 
-  /** Dials the configured peers, then begins the rounds. Resolves after those dials, or after a few seconds; never rejects. */
+  /**
+   * Dials the configured peers, then begins the rounds. Resolves after those dials, or after a few
+   * seconds; never rejects.
+   */
   async start(): Promise<void> {
     if (this.#hasStarted || this.#stopping.signal.aborted) return
     this.#hasStarted = true
@@ -211,7 +216,8 @@ export class Dialing {
     }
     this.#verdicts.endRound()
     const bootstrapSeconds = Math.max(BOOTSTRAP_SECONDS_MIN, this.#options.gossipIntervalSeconds)
-    // A configured peer that does not answer may take minutes to fail: the others do not wait for it.
+    // A configured peer that does not answer may take minutes to fail: the others do not wait for
+    // it.
     await this.#atMost(this.#dialSeeds(), bootstrapSeconds)
     this.#bootstrapEndMs = this.#deps.env.clock.monotonic() + 1000 * bootstrapSeconds
     void this.#runRounds()
@@ -241,7 +247,9 @@ export class Dialing {
     this.#hurry()
   }
 
-  /** Links a node that a request needs; resolves at once when it is linked already. Never rejects. */
+  /**
+   * Links a node that a request needs; resolves at once when it is linked already. Never rejects.
+   */
   dial(nodeId: string, context: DialContext): Promise<DialOutcome> {
     if (this.#stopping.signal.aborted) return Promise.resolve({ kind: 'stopped' })
     const { dialed, accepted } = this.#deps.peers.linkKinds(nodeId)
@@ -269,7 +277,10 @@ export class Dialing {
     this.#lookForSeeds()
   }
 
-  /** Call this when nodes entered the directory: if this one wants more links, its next round comes soon. */
+  /**
+   * Call this when nodes entered the directory: if this one wants more links, its next round comes
+   * soon.
+   */
   learned(nodeIds: Iterable<string>): void {
     this.#isCalm = false
     const { connected, desired_connections, targets } = this.#last
@@ -281,13 +292,19 @@ export class Dialing {
     }
   }
 
-  /** Takes the urls of nodes that were found outside the fabric, all of them each time. They are dialed soon, and no link ends when one is missing. */
+  /**
+   * Takes the urls of nodes that were found outside the fabric, all of them each time. They are
+   * dialed soon, and no link ends when one is missing.
+   */
   seek(urls: readonly string[]): void {
     this.#isCalm = false
     if (this.#candidates.seek(urls)) this.#hurry()
   }
 
-  /** Call this when a node said goodbye, or was removed as if it had: it is not dialed, and starts without history if it returns. */
+  /**
+   * Call this when a node said goodbye, or was removed as if it had: it is not dialed, and starts
+   * without history if it returns.
+   */
   left(nodeId: string): void {
     this.#isCalm = false
     this.#candidates.left(nodeId)
@@ -467,7 +484,10 @@ export class Dialing {
     return this.#inOrder(due, 0)
   }
 
-  /** With all links in place, a round only looks for those that were lost unnoticed. A node without any looks for those that start after it. */
+  /**
+   * With all links in place, a round only looks for those that were lost unnoticed. A node without
+   * any looks for those that start after it.
+   */
   #intervalSeconds(
     { found }: CandidateSet,
     { connected, targets }: Survey,
@@ -518,12 +538,16 @@ export class Dialing {
 
   // One candidate
 
-  /** Whether a candidate needs no dial. In a large fabric any link is enough; in a small one, reference nodes want one from each side. */
+  /**
+   * Whether a candidate needs no dial. In a large fabric any link is enough; in a small one,
+   * reference nodes want one from each side.
+   */
   #linkOf(nodeId: string, anyLink: boolean): 'linked' | 'linked_by_peer' | undefined {
     const { peers } = this.#deps
     const { dialed, accepted } = peers.linkKinds(nodeId)
     if (dialed) return 'linked'
-    // A peer with this extension serves every role on a link that it dialed, so one link is enough for the pair.
+    // A peer with this extension serves every role on a link that it dialed, so one link is enough
+    // for the pair.
     return accepted && (anyLink || peers.sender.has(nodeId, 'roles/1'))
       ? 'linked_by_peer'
       : undefined
@@ -573,7 +597,10 @@ export class Dialing {
     this.#outsideDials--
   }
 
-  /** Dials with limited parallelism; dials that have not begun after `limitSeconds` wait for the next round. */
+  /**
+   * Dials with limited parallelism; dials that have not begun after `limitSeconds` wait for the
+   * next round.
+   */
   async #dialAll(
     selected: readonly Candidate[],
     free: number,
@@ -616,8 +643,9 @@ export class Dialing {
   }
 
   /**
-   * Dials each configured peer that is missing as soon as its back-off has passed: it may start at any moment, and may be the only way into the
-   * fabric. Nothing waits for these dials, and there is no timer while all are linked.
+   * Dials each configured peer that is missing as soon as its back-off has passed: it may start at
+   * any moment, and may be the only way into the fabric. Nothing waits for these dials, and there
+   * is no timer while all are linked.
    */
   #lookForSeeds(): void {
     this.#cancelSeeds()
@@ -679,7 +707,10 @@ export class Dialing {
     }
   }
 
-  /** Numbers of other nodes that are known: with functions and with a descriptor in the catalog, and in the directory. */
+  /**
+   * Numbers of other nodes that are known: with functions and with a descriptor in the catalog, and
+   * in the directory.
+   */
   #discovered(): string {
     const { catalog, peers } = this.#deps
     const others = catalog.nodes().filter(({ node_id }) => node_id !== this.#self)

@@ -1,6 +1,7 @@
 /**
- * The order of dials: configured peers come before others, and peers never reached before those reached earlier. Among equals each node has an
- * order of its own; otherwise all nodes of a fabric would dial the same peer at once.
+ * The order of dials: configured peers come before others, and peers never reached before those
+ * reached earlier. Among equals each node has an order of its own; otherwise all nodes of a fabric
+ * would dial the same peer at once.
  */
 import { blake2s } from '@noble/hashes/blake2.js'
 import { compareCodePoints } from '../../wire/index.ts'
@@ -42,7 +43,8 @@ function order(a: number, b: number): number {
 
 /** The position of a peer among equals for this node, 0 to 1: a BLAKE2s hash of both ids. */
 export function peerSpread(localNodeId: string, peerNodeId: string): number {
-  // The length is a parameter of the hash: a short digest is not the beginning of a longer one, and OpenSSL has the longest only.
+  // The length is a parameter of the hash: a short digest is not the beginning of a longer one, and
+  // OpenSSL has the longest only.
   const digest = blake2s(new TextEncoder().encode(`${localNodeId}|${peerNodeId}`), { dkLen: 8 })
   return Number(new DataView(digest.buffer, digest.byteOffset, 8).getBigUint64(0)) / (2 ** 64 - 1)
 }

@@ -8,7 +8,10 @@ export interface Parallelism {
   readonly dials: number
 }
 
-/** Most dials at once. Pressure lowers it, since each dial costs the whole fabric something; a node almost without links dials nevertheless. */
+/**
+ * Most dials at once. Pressure lowers it, since each dial costs the whole fabric something; a node
+ * almost without links dials nevertheless.
+ */
 export function dialParallelism(mesh: Mesh): Parallelism {
   const { targets: n, connectedRatio: c } = mesh
   const cap = parallelismCap(dialPressure(mesh))
@@ -67,8 +70,9 @@ export function reconcileIntervalSeconds(
 }
 
 /**
- * Pause until the next round, s, when there are new candidates, or more than one round may dial. A node with few links dials the others almost at
- * once. One with many lets the newcomer dial first: otherwise each pair would make two links.
+ * Pause until the next round, s, when there are new candidates, or more than one round may dial. A
+ * node with few links dials the others almost at once. One with many lets the newcomer dial first:
+ * otherwise each pair would make two links.
  */
 export function joiningPauseSeconds(connectedRatio: number): number {
   return (

@@ -1,6 +1,7 @@
 /**
- * The effort of one dial: number of attempts, pauses between them, and their timeouts. In a small fabric a dial is patient; in a large one, where
- * many dials wait for their turn, it gives up early and is repeated later.
+ * The effort of one dial: number of attempts, pauses between them, and their timeouts. In a small
+ * fabric a dial is patient; in a large one, where many dials wait for their turn, it gives up early
+ * and is repeated later.
  */
 import { FULL_MESH_CANDIDATES_MAX } from './constants.ts'
 import type { Mesh } from './mesh-size.ts'
@@ -66,7 +67,9 @@ function smallFabricRetries(mode: DialMode, t: number, c: number, failures: numb
   return Math.max(2, Math.floor(6 / t)) + (c < 0.5 ? 1 : 0) + Math.min(1, Math.floor(failures / 5))
 }
 
-/** A node with few links is probably busy, and so are its neighbours: it waits longer for an answer. */
+/**
+ * A node with few links is probably busy, and so are its neighbours: it waits longer for an answer.
+ */
 function timeoutFloorSeconds(mode: DialMode, large: boolean, c: number): number {
   const lack = Math.max(0, 0.45 - c) / 0.45
   if (mode === 'fast') return large ? 1.8 + 1.2 * lack : 1.4 + 1.4 * lack

@@ -1,8 +1,9 @@
 /**
  * The outcomes of dials to each peer, and when it may be dialed again.
  *
- * A failed dial, a refusal and a success each set the time of the next dial. Times are monotonic milliseconds; callers convert them for display.
- * The table is bounded: states of peers that are no longer candidates are dropped each round.
+ * A failed dial, a refusal and a success each set the time of the next dial. Times are monotonic
+ * milliseconds; callers convert them for display. The table is bounded: states of peers that are no
+ * longer candidates are dropped each round.
  */
 import type { Clock } from '../../base/index.ts'
 import type { CandidateSource } from './candidates.ts'

@@ -1,4 +1,7 @@
-/** Where to dial a node: the best by protocol of its announced endpoints for nodes; if there is none, its node id. */
+/**
+ * Where to dial a node: the best by protocol of its announced endpoints for nodes; if there is
+ * none, its node id.
+ */
 import { hostForUrl } from '../../base/index.ts'
 import type { TransportEndpoint } from '../../wire/index.ts'
 

@@ -1,6 +1,7 @@
 /**
- * One dial of one peer: chooses the effort, connects, waits until the peer has identified itself, and records the outcome. Each peer is dialed once
- * at a time; further callers get the same outcome.
+ * One dial of one peer: chooses the effort, connects, waits until the peer has identified itself,
+ * and records the outcome. Each peer is dialed once at a time; further callers get the same
+ * outcome.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import { type Diagnostics, fixed, flag, restOfLine, seconds, word } from '../../telemetry/index.ts'
@@ -36,7 +37,10 @@ export type DialOutcome =
 
 /** What dialing needs of the peers: tests play them. */
 export interface DialedPeers extends Pick<Peers, 'dialFailed' | 'instanceOf'> {
-  /** Makes a connection a link once its peer has identified itself. @throws DialRefused */
+  /**
+   * Makes a connection a link once its peer has identified itself.
+   * @throws DialRefused
+   */
   dialed(
     connection: Connection,
     expectedNodeId: string,
@@ -60,7 +64,10 @@ export interface DialerOptions {
   readonly gossipIntervalSeconds: number
 }
 
-/** Answers of a peer that will admit this node later: it still remembers a goodbye, or its operator has detached it. */
+/**
+ * Answers of a peer that will admit this node later: it still remembers a goodbye, or its operator
+ * has detached it.
+ */
 const PASSING = ['Peer is marked departed', 'Node is detached']
 
 /** Refusals that last until a setting or a process changes. */
@@ -168,7 +175,8 @@ export class Dialer {
       mesh.connectedRatio,
       this.#options.gossipIntervalSeconds,
     )
-    // A configured peer is dialed again soon, without the growing pauses between the attempts of one dial. Where one address was found, there are others.
+    // A configured peer is dialed again soon, without the growing pauses between the attempts of
+    // one dial. Where one address was found, there are others.
     return source === 'found' || (source === 'seed' && failures > 0)
       ? { ...usual, retries: 0 }
       : usual

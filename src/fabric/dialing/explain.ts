@@ -1,5 +1,6 @@
 /**
- * Why each candidate is dialed or not, and since when. Answers "which peers keep reconnecting" and "why is X not dialed".
+ * Why each candidate is dialed or not, and since when. Answers "which peers keep reconnecting" and
+ * "why is X not dialed".
  */
 import type { Clock } from '../../base/index.ts'
 import { compareCodePoints } from '../../wire/index.ts'
@@ -35,7 +36,10 @@ export interface DialExplanation {
   readonly detail: string
   /** Unix seconds since which the reason holds. */
   readonly since: number
-  /** Of dials. Where none has succeeded, also of the attempts of the one under way: with a peer that does not answer, the first dial takes minutes. */
+  /**
+   * Of dials. Where none has succeeded, also of the attempts of the one under way: with a peer that
+   * does not answer, the first dial takes minutes.
+   */
   readonly consecutive_failures: number
   /** Unix seconds; null: never. */
   readonly last_attempt_at: number | null

@@ -1,6 +1,7 @@
 /**
- * How many links a node wants. With few candidates: all of them. With many: about the square root of their number, and more while links or
- * knowledge of the fabric are missing. So a young fabric connects quickly and a settled one stays sparse.
+ * How many links a node wants. With few candidates: all of them. With many: about the square root
+ * of their number, and more while links or knowledge of the fabric are missing. So a young fabric
+ * connects quickly and a settled one stays sparse.
  */
 import { FULL_MESH_CANDIDATES_MAX } from './constants.ts'
 
@@ -18,8 +19,9 @@ export function share(part: number, whole: number): number {
 }
 
 /**
- * How much of the fabric this node knows, 0 to 1: the lesser of the share of candidates in the directory and the share that owns functions in the
- * catalog. Both count candidates only: foreign and stale nodes would hide a gap.
+ * How much of the fabric this node knows, 0 to 1: the lesser of the share of candidates in the
+ * directory and the share that owns functions in the catalog. Both count candidates only: foreign
+ * and stale nodes would hide a gap.
  */
 export function discoveryRatio(
   targets: number,
@@ -29,7 +31,10 @@ export function discoveryRatio(
   return Math.min(share(inDirectory, targets), share(owningFunctions, targets))
 }
 
-/** The pressure on dialing: grows with the number of candidates and the share of them without a link. 0 up to 4 candidates. */
+/**
+ * The pressure on dialing: grows with the number of candidates and the share of them without a
+ * link. 0 up to 4 candidates.
+ */
 export function dialPressure({ targets, connectedRatio }: Mesh): number {
   return ((1 - connectedRatio) * Math.max(Math.sqrt(targets) - 2, 0)) / 2
 }
@@ -65,7 +70,10 @@ function discoveryBonus(n: number, discovery: number): number {
   return discovery < 0.95 ? Math.floor(n * 0.08) : 0
 }
 
-/** Extra links that a node may try while it knows too little of the fabric: all its links may lead into one corner. */
+/**
+ * Extra links that a node may try while it knows too little of the fabric: all its links may lead
+ * into one corner.
+ */
 export function explorationSlots(
   { targets: n, connectedRatio: c }: Mesh,
   discovery: number,

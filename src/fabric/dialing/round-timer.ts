@@ -32,7 +32,10 @@ export function createRoundTimer({ clock, timers }: Pick<Env, 'clock' | 'timers'
         arm()
       })
     },
-    /** The next round is due after this time at the latest. During a round, this holds for the pause that follows it. */
+    /**
+     * The next round is due after this time at the latest. During a round, this holds for the pause
+     * that follows it.
+     */
     hurry(seconds: number): void {
       const atMs = clock.monotonic() + 1000 * seconds
       if (atMs >= dueMs) return

@@ -1,6 +1,9 @@
 /** Limits and times of gossip, each with its unit and why it is that. */
 
-/** How peers are chosen for a message that not all of them need, by the name it has in the protocol's statistics. */
+/**
+ * How peers are chosen for a message that not all of them need, by the name it has in the
+ * protocol's statistics.
+ */
 export const GOSSIP_STRATEGY = 'random'
 
 /** Most hops of a new message; counted down on every hop. */
@@ -17,7 +20,9 @@ export const RECENT_DIGESTS_MAX = 1_000
 /** Messages waiting to be passed on. */
 export const OUTBOX_MAX = 20_000
 
-/** Nodes in the vector clock: every message carries all of them, and no decision depends on them. */
+/**
+ * Nodes in the vector clock: every message carries all of them, and no decision depends on them.
+ */
 export const CLOCK_ENTRIES_MAX = 256
 export const STATE_KEYS_MAX = 10_000
 /** A longer value is passed on, but not counted. */
@@ -32,11 +37,15 @@ export const HOLDER_CHARACTERS_MAX = 1024
 export const MAINTENANCE_INTERVAL_MS = 30_000
 
 /**
- * Longest update that is flooded, characters. Nodes of the Python implementation accept 1 MiB on connections they dialed, and each node that passes
- * an update on adds to its path and its vector clock.
+ * Longest update that is flooded, characters. Nodes of the Python implementation accept 1 MiB on
+ * connections they dialed, and each node that passes an update on adds to its path and its vector
+ * clock.
  */
 export const UPDATE_TEXT_MAX = 800_000
-/** Longest message to one peer, characters, even if that peer accepts more: while it is sent, nothing else can be. */
+/**
+ * Longest message to one peer, characters, even if that peer accepts more: while it is sent,
+ * nothing else can be.
+ */
 export const SNAPSHOT_TEXT_MAX = 900_000
 /** Peers that get a snapshot in one turn; the next ones follow on the next turn. */
 export const SNAPSHOT_BATCH_MAX = 64

@@ -1,7 +1,9 @@
 /**
- * Adapts deltas to their receivers: small enough for a frame, without what a receiver learns another way, and with the time stamps it expects.
+ * Adapts deltas to their receivers: small enough for a frame, without what a receiver learns
+ * another way, and with the time stamps it expects.
  *
- * Entries are never changed: a delta shares them with the catalog and with every frame that contains them.
+ * Entries are never changed: a delta shares them with the catalog and with every frame that
+ * contains them.
  */
 import {
   type CatalogDelta,
@@ -19,7 +21,10 @@ import {
   REMOVALS_OF,
 } from '../catalog/kinds.ts'
 
-/** Nodes come first: a receiver that gets only the first pieces of a catalog can at least find the others. */
+/**
+ * Nodes come first: a receiver that gets only the first pieces of a catalog can at least find the
+ * others.
+ */
 const TELLING_ORDER: readonly CatalogKind[] = [
   'nodes',
   'functions',
@@ -44,8 +49,9 @@ function entryBytes(kind: CatalogKind, entry: CatalogEntry): number {
 }
 
 /**
- * Parts that print in at most `bytesMax` bytes each, all removals before all additions. A delta that fits stays as it is. Otherwise the first part
- * keeps the update id, and the others append their number to it.
+ * Parts that print in at most `bytesMax` bytes each, all removals before all additions. A delta
+ * that fits stays as it is. Otherwise the first part keeps the update id, and the others append
+ * their number to it.
  */
 export function splitDelta(delta: CatalogDelta, bytesMax: number) {
   const empty = textBytes(catalogDelta.write(draftDelta().finish(delta))) + PART_NUMBER_BYTES
@@ -95,8 +101,8 @@ export function splitDelta(delta: CatalogDelta, bytesMax: number) {
 const PART_NUMBER_BYTES = 12
 
 /**
- * The part of a delta about owners for which `keep` is true; undefined when there is none. Removals of subscriptions stay: they do not name their
- * owner.
+ * The part of a delta about owners for which `keep` is true; undefined when there is none. Removals
+ * of subscriptions stay: they do not name their owner.
  */
 export function ownersPart(
   delta: CatalogDelta,
@@ -116,8 +122,9 @@ export function ownersPart(
 }
 
 /**
- * Entries for nodes that do not know beats: announced no earlier than their owner's last sign of life, so that they do not expire while the owner
- * lives. `aliveSince` gives that time in Unix seconds; undefined leaves an entry as it is.
+ * Entries for nodes that do not know beats: announced no earlier than their owner's last sign of
+ * life, so that they do not expire while the owner lives. `aliveSince` gives that time in Unix
+ * seconds; undefined leaves an entry as it is.
  */
 export function withRefreshedTimes(
   delta: CatalogDelta,

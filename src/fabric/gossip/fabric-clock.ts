@@ -1,7 +1,9 @@
 /**
- * The vector clock of this node: the greatest known counter of every node, for a bounded number of nodes.
+ * The vector clock of this node: the greatest known counter of every node, for a bounded number of
+ * nodes.
  *
- * Every message carries it, so the counters of departed nodes are dropped, and nodes beyond the limit are not added.
+ * Every message carries it, so the counters of departed nodes are dropped, and nodes beyond the
+ * limit are not added.
  */
 import { emptyClock, mergeClocks, type VectorClock } from '../../base/index.ts'
 import { CLOCK_ENTRIES_MAX } from './constants.ts'

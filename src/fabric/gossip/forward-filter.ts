@@ -1,7 +1,8 @@
 /**
  * Decides once per message whether it is passed on, before any copy is sent.
  *
- * Ids detect the common duplicate. Digests detect the same message under another id; paths and `seen_by` detect messages that came back.
+ * Ids detect the common duplicate. Digests detect the same message under another id; paths and
+ * `seen_by` detect messages that came back.
  */
 import { copiedText } from '../../base/index.ts'
 import type { GossipMessage } from '../../wire/index.ts'
@@ -38,7 +39,10 @@ export function createForwardFilter(self: string) {
   }
 
   return {
-    /** Decides, and when the answer is `forward` remembers the message as passed on. @param now Unix seconds */
+    /**
+     * Decides, and when the answer is `forward` remembers the message as passed on.
+     * @param now Unix seconds
+     */
     decide(message: GossipMessage, now: number): ForwardDecision {
       offered++
       const decision = judge(message, now)

@@ -1,18 +1,22 @@
 /**
- * Gossip: typed messages that every node passes on once, so that news reaches nodes without a link to its source.
+ * Gossip: typed messages that every node passes on once, so that news reaches nodes without a link
+ * to its source.
  *
- * Nodes of the Python implementation keep their catalogs this way. Nodes that sync records use {@link Sync} instead, so they are sent
- * only the entries of nodes without a versioned record. All others are sent everything. That includes what this node learned by sync, repeated
- * while the owner lives.
+ * Nodes of the Python implementation keep their catalogs this way. Nodes that sync records use
+ * {@link Sync} instead, so they are sent only the entries of nodes without a versioned record. All
+ * others are sent everything. That includes what this node learned by sync, repeated while the
+ * owner lives.
  *
- *     const gossip = new Gossip({ env, nodeId, ..., links, catalog, diagnostics }, { intervalSeconds: 5, ... })
- *     gossip.handle('link_state_update', (message, from) => (isNews(message.payload, from) ? undefined : 'keep'))
+ *     const gossip = new Gossip({ env, nodeId, ..., links, catalog, diagnostics },
+ *       { intervalSeconds: 5, ... })
+ *     gossip.handle('link_state_update', (message, from) => (isNews(message.payload,
+ *       from) ? undefined : 'keep'))
  *     gossip.start()
  *     gossip.publishCatalog(delta)           // at once to every peer
  *     gossip.receive(peer, message)          // whatever a link brings
  *
- * A round takes messages from the outbox and sends each to the peers that lack it: see `#round`. Changes of the catalog do not wait for a round: each
- * is sent to every peer at once.
+ * A round takes messages from the outbox and sends each to the peers that lack it: see `#round`.
+ * Changes of the catalog do not wait for a round: each is sent to every peer at once.
  */
 import { afterAbout, type LogScope } from '../../base/index.ts'
 import type { OutboundObject } from '../../transport/index.ts'
@@ -200,7 +204,10 @@ export class Gossip {
     this.#nodes.forget(nodeId)
   }
 
-  /** Sets the handler for new messages of a type. An error it throws is logged, and the message is passed on. */
+  /**
+   * Sets the handler for new messages of a type. An error it throws is logged, and the message is
+   * passed on.
+   */
   handle<T extends GossipType>(type: T, handler: GossipHandler<T>): void {
     this.#handlers.set(type, handler as unknown as GossipHandler<never>)
   }
@@ -232,12 +239,18 @@ export class Gossip {
     this.#transmit(this.#outgoing(message, 'unversioned'), peers)
   }
 
-  /** Spreads a change of the catalog that this node made or found, at once. It must have been applied here already. */
+  /**
+   * Spreads a change of the catalog that this node made or found, at once. It must have been
+   * applied here already.
+   */
   publishCatalog(delta: CatalogDelta): void {
     this.#publishCatalog(delta, 'unversioned')
   }
 
-  /** Sends the list of known nodes to a few peers in turn, while nodes are missing. Both numbers without this node. */
+  /**
+   * Sends the list of known nodes to a few peers in turn, while nodes are missing. Both numbers
+   * without this node.
+   */
   sendNodeSnapshots(targetHint: number, known: number): void {
     this.#snapshots.sendNodes(targetHint, known)
   }
@@ -284,7 +297,9 @@ export class Gossip {
     this.#scheduler.recordCycle(copies, before, this.#outbox.length)
   }
 
-  /** Sends copies to those `peers` that lack the message; returns those that could not be reached. */
+  /**
+   * Sends copies to those `peers` that lack the message; returns those that could not be reached.
+   */
   #transmit(item: Outgoing, peers: readonly string[]): string[] {
     const { message, holders } = item
     const passed = new Set([...message.seen_by, ...message.propagation_path])
@@ -441,7 +456,8 @@ export class Gossip {
   // Changes of the catalog go to every peer at once.
 
   #publishCatalog(delta: CatalogDelta, audience: Audience): void {
-    // Peers with `sync/1` get unversioned owners only. Without a link the message waits, since its receivers are not known yet.
+    // Peers with `sync/1` get unversioned owners only. Without a link the message waits, since its
+    // receivers are not known yet.
     const isForSyncPeers = this.#links.connected().length > 0 && !this.#hasReferencePeer()
     const wanted = isForSyncPeers ? this.#unversionedPart(delta) : delta
     if (wanted === undefined || deltaSize(wanted) === 0) return
@@ -460,7 +476,10 @@ export class Gossip {
     }
   }
 
-  /** Sends a local update to every peer. Failed copies are repeated a few times, and then wait for the next round. */
+  /**
+   * Sends a local update to every peer. Failed copies are repeated a few times, and then wait for
+   * the next round.
+   */
   #sendAtOnce(item: Outgoing, attempt: number): void {
     const peers = this.#links.connected()
     const missed = this.#transmit(item, peers)
@@ -504,8 +523,9 @@ export class Gossip {
   }
 
   /**
-   * Unix seconds of the last sign of life of a versioned owner, rounded down to quarters of the lifetime. Several nodes that announce the same
-   * owner then give the same time, and a node that receives it from all of them passes it on once.
+   * Unix seconds of the last sign of life of a versioned owner, rounded down to quarters of the
+   * lifetime. Several nodes that announce the same owner then give the same time, and a node that
+   * receives it from all of them passes it on once.
    */
   #aliveSince(owner: string): number | undefined {
     const ageMs = this.#catalog.beatAgeMs(owner)

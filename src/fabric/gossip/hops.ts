@@ -1,5 +1,6 @@
 /**
- * How many hops an update may take: enough for the size of the fabric, which is estimated from the number of peers.
+ * How many hops an update may take: enough for the size of the fabric, which is estimated from the
+ * number of peers.
  * @param base hops of a small fabric
  */
 export function adaptiveMaxHops(base: number, connectedPeers: number): number {

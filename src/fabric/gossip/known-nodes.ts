@@ -1,4 +1,7 @@
-/** What `membership_update`s and `state_update`s were about, for the statistics. No part of this node uses what they say: they are only passed on. */
+/**
+ * What `membership_update`s and `state_update`s were about, for the statistics. No part of this
+ * node uses what they say: they are only passed on.
+ */
 import type { MembershipUpdate, StateUpdate } from '../../wire/index.ts'
 import { KNOWN_NODES_MAX, STATE_CHARACTERS_MAX, STATE_KEYS_MAX } from './constants.ts'
 

@@ -1,4 +1,6 @@
-/** Creates this node's own messages: each gets an id, the next sequence number and the vector clock. */
+/**
+ * Creates this node's own messages: each gets an id, the next sequence number and the vector clock.
+ */
 import type { Env, LogScope } from '../../base/index.ts'
 import {
   catalogDelta,

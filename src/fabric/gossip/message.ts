@@ -1,7 +1,8 @@
 /**
  * How messages are created and passed on.
  *
- * The creator sets the id, digest, payload and times of a message; sender, hop count, path and clock describe the path of this copy.
+ * The creator sets the id, digest, payload and times of a message; sender, hop count, path and
+ * clock describe the path of this copy.
  */
 import { createHash } from 'node:crypto'
 import { incrementClock } from '../../base/index.ts'
@@ -27,7 +28,10 @@ export function isControl(message: { readonly message_type: GossipType }): boole
   return CONTROL_TYPES.has(message.message_type)
 }
 
-/** First 8 hex digits of the MD5 over type, creator and sequence number. It distinguishes messages; it protects nothing. */
+/**
+ * First 8 hex digits of the MD5 over type, creator and sequence number. It distinguishes messages;
+ * it protects nothing.
+ */
 function gossipDigest(type: GossipType, creator: string, sequence: number): string {
   return createHash('md5')
     .update(gossipDigestText(type, creator, sequence))
@@ -49,7 +53,10 @@ export type NewMessage = Pick<
   | 'vector_clock'
 >
 
-/** A message before its first hop. It must be {@link prepareCopy prepared} before it is sent, unless it may not be passed on at all. */
+/**
+ * A message before its first hop. It must be {@link prepareCopy prepared} before it is sent, unless
+ * it may not be passed on at all.
+ */
 export function newMessage(given: NewMessage): GossipMessage {
   const { created_at, message_id, message_type, sender_id, sequence_number } = given
   return {
@@ -63,7 +70,10 @@ export function newMessage(given: NewMessage): GossipMessage {
   } as GossipMessage
 }
 
-/** The copy that node `self` transmits. `holders` have the message already; they must not be among the targets of the copy. */
+/**
+ * The copy that node `self` transmits. `holders` have the message already; they must not be among
+ * the targets of the copy.
+ */
 export function prepareCopy(
   message: GossipMessage,
   self: string,

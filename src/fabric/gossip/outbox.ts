@@ -1,8 +1,8 @@
 /**
  * Messages waiting to be passed on.
  *
- * Control messages of this node go first. Two catalog updates with one `update_id` are the same news: the copy with fewer hops stays. An update is
- * never dropped in favour of a different one.
+ * Control messages of this node go first. Two catalog updates with one `update_id` are the same
+ * news: the copy with fewer hops stays. An update is never dropped in favour of a different one.
  */
 import type { GossipMessage } from '../../wire/index.ts'
 import { isControl } from './message.ts'
@@ -15,7 +15,10 @@ export interface Outgoing {
   readonly audience: Audience
 }
 
-/** `unversioned`: every peer, but those that sync get only what has no versioned owner. `reference`: peers that do not sync. */
+/**
+ * `unversioned`: every peer, but those that sync get only what has no versioned owner. `reference`:
+ * peers that do not sync.
+ */
 export type Audience = 'unversioned' | 'reference'
 
 export type Outbox = ReturnType<typeof createOutbox>

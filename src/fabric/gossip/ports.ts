@@ -19,7 +19,8 @@ export interface GossipDeps {
 }
 
 /**
- * Called for every new message of a type. `from` is the peer that sent it, which need not be its creator.
+ * Called for every new message of a type. `from` is the peer that sent it, which need not be its
+ * creator.
  * @returns `keep`: the message is not passed on; otherwise it is
  */
 export type GossipHandler<T extends GossipType = GossipType> = (

@@ -1,4 +1,7 @@
-/** Remembers messages and which nodes have them: a message is passed on once, and never to a node that has it. */
+/**
+ * Remembers messages and which nodes have them: a message is passed on once, and never to a node
+ * that has it.
+ */
 import type { Env } from '../../base/index.ts'
 import type { GossipMessage } from '../../wire/index.ts'
 import {
@@ -20,7 +23,10 @@ export function createRememberedMessages(clock: Env['clock']) {
   return {
     /** The nodes that have a message; undefined when it is new. */
     holders: (messageId: string) => messages.get(messageId)?.holders,
-    /** @param from the node it came from. @returns the nodes that have it, for the sender to extend */
+    /**
+     * @param from the node it came from.
+     * @returns the nodes that have it, for the sender to extend
+     */
     add(message: GossipMessage, from: string): Set<string> {
       const passed = message.propagation_path
         .slice(0, HOLDERS_MAX)

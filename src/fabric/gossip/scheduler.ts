@@ -1,7 +1,8 @@
 /**
  * When to pass messages on, and how many at once.
  *
- * The interval falls while the queue is long and rises while it is short, between a tenth and ten times the configured one.
+ * The interval falls while the queue is long and rises while it is short, between a tenth and ten
+ * times the configured one.
  */
 import type { Clock } from '../../base/index.ts'
 import { BYTES_PER_MESSAGE_ESTIMATE, GOSSIP_STRATEGY } from './constants.ts'
@@ -21,7 +22,10 @@ function nextInterval(interval: number, base: number, pending: number): number {
   return interval
 }
 
-/** How many of `pending` messages one cycle takes, with `peers` connected: more per peer the longer the queue is. */
+/**
+ * How many of `pending` messages one cycle takes, with `peers` connected: more per peer the longer
+ * the queue is.
+ */
 export function dequeueBudget(peers: number, pending: number): number {
   if (peers <= 0) return 0
   const ratio = pending / peers

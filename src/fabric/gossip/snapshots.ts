@@ -1,8 +1,10 @@
 /**
- * Sends the whole catalog to a single peer: when it connects, and when nodes are missing from its view.
+ * Sends the whole catalog to a single peer: when it connects, and when nodes are missing from its
+ * view.
  *
- * A snapshot is one or several `catalog_update`s that are not passed on. Requests are collected: peers that ask while one is being prepared get the
- * same. Peers that sync records get only the entries of nodes without a versioned record.
+ * A snapshot is one or several `catalog_update`s that are not passed on. Requests are collected:
+ * peers that ask while one is being prepared get the same. Peers that sync records get only the
+ * entries of nodes without a versioned record.
  */
 import type { LogScope } from '../../base/index.ts'
 import type { OutboundObject } from '../../transport/index.ts'
@@ -64,7 +66,8 @@ export class CatalogSnapshots {
 
   /**
    * Sends the nodes of the catalog to the next few peers in turn, while nodes are missing.
-   * @param targetHint estimated number of nodes in the fabric; @param known how many this node knows; both without itself
+   * @param targetHint estimated number of nodes in the fabric
+   * @param known how many this node knows; both without itself
    */
   sendNodes(targetHint: number, known: number): void {
     const gap = targetHint - known
@@ -109,7 +112,10 @@ export class CatalogSnapshots {
     if (this.#waiting.size > 0) this.#cancelFlush = env.timers.after(0, () => this.#flush())
   }
 
-  /** Peers of one kind with the same limit get the same frames, which are made when the first of them needs them. */
+  /**
+   * Peers of one kind with the same limit get the same frames, which are made when the first of
+   * them needs them.
+   */
   #send(peers: readonly string[], what: SnapshotKind): void {
     const { catalog, clusterId, env, links } = this.#deps
     const head = {

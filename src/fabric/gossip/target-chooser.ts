@@ -1,4 +1,7 @@
-/** Selects `fanout` peers for messages that not every peer needs: those that were selected longest ago, in random order. */
+/**
+ * Selects `fanout` peers for messages that not every peer needs: those that were selected longest
+ * ago, in random order.
+ */
 import type { Random } from '../../base/index.ts'
 
 export class TargetChooser {

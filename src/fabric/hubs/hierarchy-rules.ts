@@ -1,7 +1,9 @@
 /**
- * The rules of a hierarchy of hubs in three tiers, as pure functions: which hubs a message passes between two places, and how good that way is.
+ * The rules of a hierarchy of hubs in three tiers, as pure functions: which hubs a message passes
+ * between two places, and how good that way is.
  *
- *     const route = hubRoute(hubs, { region: 'eu', coordinates: oslo }, { region: 'us', coordinates: boston })
+ *     const route = hubRoute(hubs, { region: 'eu', coordinates: oslo },
+ *       { region: 'us', coordinates: boston })
  *     route?.hubs.map(({ id }) => id)      // local, regional, global, regional, local
  */
 import { type Coordinates, greatCircleKm } from './geography.ts'
@@ -81,7 +83,8 @@ const UPPER_SCORES: Readonly<Record<HubStrategy, (merits: Merits) => number>> = 
 }
 
 /**
- * The hub of a tier for a place. Hubs of related regions come first; without any, all others will do.
+ * The hub of a tier for a place. Hubs of related regions come first; without any, all others will
+ * do.
  * @returns undefined when none is healthy and below the load limit
  */
 export function selectHub(
@@ -128,7 +131,9 @@ export interface HubRoute {
 const CONTINENT_KM = 5000
 const TIER_RANK: Readonly<Record<HubTier, number>> = { local: 0, regional: 1, global: 2 }
 
-/** @returns undefined when a tier has no hub, or the way is longer or slower than the policy allows */
+/**
+ * @returns undefined when a tier has no hub, or the way is longer or slower than the policy allows
+ */
 export function hubRoute(
   hubs: readonly HierarchyHub[],
   source: HubPlace,

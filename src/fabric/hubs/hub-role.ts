@@ -1,4 +1,7 @@
-/** What a node is by the list of hubs, which is the same on all nodes: one of the hubs, or a node that turns to them. */
+/**
+ * What a node is by the list of hubs, which is the same on all nodes: one of the hubs, or a node
+ * that turns to them.
+ */
 import { hash64, isSameNodeUrl, mixed32 } from '../../base/index.ts'
 import { compareCodePoints } from '../../wire/index.ts'
 import { HUBS_LINKED } from './constants.ts'
@@ -11,7 +14,10 @@ export function hubRole(hubs: readonly string[], ownUrls: readonly string[]): Hu
   return hubs.some((hub) => ownUrls.some((url) => isSameNodeUrl(hub, url))) ? 'hub' : 'leaf'
 }
 
-/** Hubs that a node links to from its start on: all others if it is one, else the first two of its cluster's order. */
+/**
+ * Hubs that a node links to from its start on: all others if it is one, else the first two of its
+ * cluster's order.
+ */
 export function hubSeeds(
   role: HubRole,
   clusterId: string,
@@ -25,8 +31,9 @@ export function hubSeeds(
 }
 
 /**
- * The hubs in the order in which a cluster turns to them (rendezvous hashing). All its nodes have the same order, clusters spread evenly, and if a
- * hub is added or removed, only the clusters that use it change theirs.
+ * The hubs in the order in which a cluster turns to them (rendezvous hashing). All its nodes have
+ * the same order, clusters spread evenly, and if a hub is added or removed, only the clusters that
+ * use it change theirs.
  */
 export function hubsInOrder(clusterId: string, hubs: readonly string[]): readonly string[] {
   const [own] = hash64(clusterId)

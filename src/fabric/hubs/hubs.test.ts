@@ -6,7 +6,10 @@ import { Hubs } from './hubs.ts'
 
 const HUBS = ['ws://hub-1:7400', 'ws://hub-2:7400', 'ws://hub-3:7400']
 
-/** A node of cluster `own`, and what it does about its links. Other nodes are of the cluster that their host names. */
+/**
+ * A node of cluster `own`, and what it does about its links. Other nodes are of the cluster that
+ * their host names.
+ */
 function node(role: 'hub' | 'leaf', own = 'oslo', list: readonly string[] = HUBS) {
   const env = createVirtualEnv({ seed: 1 })
   const linked = new Map<string, string>()

@@ -1,16 +1,20 @@
 /**
  * Hubs: how hundreds of clusters reach each other without each of them hearing of all others.
  *
- * Hubs are linked to each other and know everything: they are ordinary nodes of a mesh, only a small one. A node of any other cluster is a *leaf*. It
- * links to two hubs and sends them its own record. Of what they know they send it nothing but their own. What a leaf cannot find in its cluster it
- * hands to a hub.
+ * Hubs are linked to each other and know everything: they are ordinary nodes of a mesh, only a
+ * small one. A node of any other cluster is a *leaf*. It links to two hubs and sends them its own
+ * record. Of what they know they send it nothing but their own. What a leaf cannot find in its
+ * cluster it hands to a hub.
  *
- *     const hubs = new Hubs({ env, links, ... }, { role: 'leaf', nodeId, clusterId, hubs, seeds: hubSeeds('leaf', clusterId, hubs, []) })
- *     hubs.meshLinks.connected()    // linked nodes that share the whole catalog, news of members, and routes
+ *     const hubs = new Hubs({ env, links, ... },
+ *       { role: 'leaf', nodeId, clusterId, hubs, seeds: hubSeeds('leaf', clusterId, hubs, []) })
+ *     // linked nodes that share the whole catalog, news of members, and routes
+ *     hubs.meshLinks.connected()
  *     hubs.uplinks()                // on a leaf: the linked hubs, the one to use first
  *
- * Both ends of a link with a hub send a heartbeat every second, and close the link if the other end is silent: a frozen hub would keep its links
- * open for minutes. A link over which a large message passes is not silent, though the heartbeats wait behind it.
+ * Both ends of a link with a hub send a heartbeat every second, and close the link if the other end
+ * is silent: a frozen hub would keep its links open for minutes. A link over which a large message
+ * passes is not silent, though the heartbeats wait behind it.
  */
 import { type Cancel, type Env, isSameNodeUrl, type LogScope } from '../../base/index.ts'
 import type { MeshLinks, PeerSender } from '../peers/links.ts'
@@ -77,7 +81,10 @@ export interface HubCluster {
   readonly nodes: number
   /** The hubs that it uses as long as it can, in its order. */
   readonly usual: readonly string[]
-  /** Of the hub that was asked in that order, from 0: beyond the usual ones it stands in for one of them. */
+  /**
+   * Of the hub that was asked in that order, from 0: beyond the usual ones it stands in for one of
+   * them.
+   */
   readonly place: number
 }
 
@@ -171,19 +178,28 @@ export class Hubs {
     return this.#deps.links.has(id, 'hub/1')
   }
 
-  /** Whether a linked node of the own cluster is a hub: then all its nodes know everything, and use no other hub. */
+  /**
+   * Whether a linked node of the own cluster is a hub: then all its nodes know everything, and use
+   * no other hub.
+   */
   hasOwnHub(): boolean {
     return this.#deps.links
       .connectedWith('hub/1')
       .some((id) => this.#deps.links.clusterOf(id) === this.#options.clusterId)
   }
 
-  /** The hubs that this leaf can use now, the first one first. Empty on a hub, and in the cluster of one, where all nodes know everything. */
+  /**
+   * The hubs that this leaf can use now, the first one first. Empty on a hub, and in the cluster of
+   * one, where all nodes know everything.
+   */
   uplinks(): readonly string[] {
     return this.#uplinks
   }
 
-  /** The first of them, for a message that has passed these nodes; undefined also if it comes from a hub: no leaf passes on between hubs. */
+  /**
+   * The first of them, for a message that has passed these nodes; undefined also if it comes from a
+   * hub: no leaf passes on between hubs.
+   */
   uplinkFor(visited: readonly string[]): string | undefined {
     return visited.some((id) => this.isHub(id)) ? undefined : this.#uplinks[0]
   }
@@ -384,7 +400,10 @@ export class Hubs {
     return [...this.#missedHeartbeats.keys()].filter((id) => !this.isHub(id))
   }
 
-  /** Sends leaves how far this hub reaches. @param changed who came or went */
+  /**
+   * Sends leaves how far this hub reaches.
+   * @param changed who came or went
+   */
   #announceLinkedHubs(changed: string, isHubChange: boolean): void {
     if (this.#options.role !== 'hub') return
     const leaves = isHubChange ? this.#linkedLeaves() : [changed]

@@ -1,6 +1,7 @@
 /**
- * The rules of a registry of hubs, as functions of what is known of each: whether a hub is healthy, which ones to propose, and which one a cluster is
- * assigned to. Scores and loads are between 0 and 1.
+ * The rules of a registry of hubs, as functions of what is known of each: whether a hub is healthy,
+ * which ones to propose, and which one a cluster is assigned to. Scores and loads are between 0 and
+ * 1.
  */
 import { type Coordinates, greatCircleKm } from './geography.ts'
 

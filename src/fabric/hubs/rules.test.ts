@@ -1,4 +1,7 @@
-/** The rules of hubs as functions: a registry, a hierarchy of three tiers, zones, and what clusters subscribe to. */
+/**
+ * The rules of hubs as functions: a registry, a hierarchy of three tiers, zones, and what clusters
+ * subscribe to.
+ */
 import { describe, expect, it } from 'vitest'
 import {
   type HierarchyHub,

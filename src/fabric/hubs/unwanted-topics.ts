@@ -1,6 +1,7 @@
 /**
- * Topics that nobody outside the cluster subscribes to, as a hub said. For a second after that, publications on them stay in the cluster, so a topic
- * that only the cluster uses costs one message a second. A new subscriber elsewhere gets everything after a second at the latest.
+ * Topics that nobody outside the cluster subscribes to, as a hub said. For a second after that,
+ * publications on them stay in the cluster, so a topic that only the cluster uses costs one message
+ * a second. A new subscriber elsewhere gets everything after a second at the latest.
  */
 import { type Clock, copiedText } from '../../base/index.ts'
 

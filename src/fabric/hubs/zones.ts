@@ -52,7 +52,10 @@ export function zoneDepth(zones: Zones): number {
   return Math.max(0, ...Array.from(zones.keys(), (id) => ancestry(zones, id).length))
 }
 
-/** Between related zones the mean of what it takes to leave each; else by the distance. Two zones without a parent are siblings. */
+/**
+ * Between related zones the mean of what it takes to leave each; else by the distance. Two zones
+ * without a parent are siblings.
+ */
 export function zoneLatencyMs(a: HubZone, b: HubZone): number {
   if (a.id === b.id) return a.internalLatencyMs
   if (a.parent === b.id || b.parent === a.id || a.parent === b.parent)

@@ -1,8 +1,9 @@
 /**
  * Timers that notice how late they fire.
  *
- * When a process is paused (a long computation, garbage collection, a starved or suspended machine), its timers fire late and all at once,
- * *before* the messages that arrived meanwhile are read. A failure detector must not take such a timeout for silence of the other side. So each
+ * When a process is paused (a long computation, garbage collection, a starved or suspended
+ * machine), its timers fire late and all at once, *before* the messages that arrived meanwhile are
+ * read. A failure detector must not take such a timeout for silence of the other side. So each
  * callback gets its lateness. Each pause is reported once, by the timer that had to wait longest.
  */
 import {
@@ -23,7 +24,10 @@ export type AlarmHandle = DeadlineHandle<Alarm>
 export interface AlarmsDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly timers: Timers
-  /** A pause has ended; `latenessMs` is at least what the first timer missed by. Called before that timer's own callback. */
+  /**
+   * A pause has ended; `latenessMs` is at least what the first timer missed by. Called before that
+   * timer's own callback.
+   */
   readonly onPause: (latenessMs: number) => void
   /** Lateness that counts as a pause. */
   readonly pauseMs: number
@@ -57,7 +61,10 @@ export function createAlarms({ clock, timers, onPause, pauseMs }: AlarmsDeps) {
       const dueMs = clock.monotonic() + Math.max(0, afterMs)
       return queue.add({ dueMs, ring }, dueMs)
     },
-    /** Calls `ring` every `periodMs`, when other periodic work wakes the process anyway, until all timers are cancelled. */
+    /**
+     * Calls `ring` every `periodMs`, when other periodic work wakes the process anyway, until all
+     * timers are cancelled.
+     */
     repeat(periodMs: number, ring: () => void): void {
       // When the first one comes depends on the other periodic work.
       let dueMs = Number.POSITIVE_INFINITY

@@ -1,9 +1,12 @@
 /**
- * Local health (Lifeguard, arXiv:1707.00788 §IV-A): a node that gets no answers should first doubt itself.
+ * Local health (Lifeguard, arXiv:1707.00788 §IV-A): a node that gets no answers should first doubt
+ * itself.
  *
- * The score runs from 0 (healthy) to `max`. Missing answers, missing nacks, refutations and late timers raise it; every answered probe lowers it.
- * Probe intervals and timeouts are multiplied by score + 1, so that a node in poor health accuses others slowly. Late timers are not in the paper:
- * in one process everything waits for the same event loop, and its delay is the most direct sign of poor health.
+ * The score runs from 0 (healthy) to `max`. Missing answers, missing nacks, refutations and late
+ * timers raise it; every answered probe lowers it. Probe intervals and timeouts are multiplied by
+ * score + 1, so that a node in poor health accuses others slowly. Late timers are not in the paper:
+ * in one process everything waits for the same event loop, and its delay is the most direct sign of
+ * poor health.
  */
 import { LATE_POINT_PART, LATE_POINTS_MAX } from './constants.ts'
 
@@ -35,7 +38,10 @@ export function createAwareness({ max, probeTimeoutMs }: AwarenessOptions) {
       points.probe_answered++
       if (score > 0) score--
     },
-    /** `nacksMissing`: how many of the relays that were asked did not answer at all; undefined when none was asked. */
+    /**
+     * `nacksMissing`: how many of the relays that were asked did not answer at all; undefined when
+     * none was asked.
+     */
     probeFailed(nacksMissing: number | undefined): void {
       // If all relays answer, this node itself is healthy: no points.
       if (nacksMissing === undefined) raise('probe_failed', 1)

@@ -22,11 +22,13 @@ interface Entry<T> {
 const REMOVED_SLACK = 64
 
 /**
- * Events to broadcast, which are added to messages that are sent anyway (SWIM §4.1: infection-style dissemination).
+ * Events to broadcast, which are added to messages that are sent anyway (SWIM §4.1: infection-style
+ * dissemination).
  *
- * There is one item for each member: a newer event about it replaces the older. Each item is sent a limited number of times, lambda * log10(n + 1), enough
- * to reach every member with high probability. Items sent least go first, and among those the newest, so that a refutation does not wait behind a
- * storm of arrivals. Taking k items costs O(k).
+ * There is one item for each member: a newer event about it replaces the older. Each item is sent a
+ * limited number of times, lambda * log10(n + 1), enough to reach every member with high
+ * probability. Items sent least go first, and among those the newest, so that a refutation does not
+ * wait behind a storm of arrivals. Taking k items costs O(k).
  */
 export class BroadcastQueue<T> {
   readonly #options: BroadcastQueueOptions

@@ -1,7 +1,8 @@
 /**
- * How membership events reach the other nodes (SWIM §4.1). A broadcast travels with messages that are sent anyway, and by itself at a limited pace,
- * a bounded number of times. What broadcasts missed is repaired by push/pull with single neighbours: they get the suspicions and failures that this
- * node holds, and whoever knows better answers.
+ * How membership events reach the other nodes (SWIM §4.1). A broadcast travels with messages that
+ * are sent anyway, and by itself at a limited pace, a bounded number of times. What broadcasts
+ * missed is repaired by push/pull with single neighbours: they get the suspicions and failures that
+ * this node holds, and whoever knows better answers.
  */
 import type { Env } from '../../base/index.ts'
 import type { MembershipEvent } from '../../wire/index.ts'
@@ -65,7 +66,10 @@ export class Dissemination {
     this.resume()
   }
 
-  /** Sends waiting broadcasts: after a quiet time at once, otherwise at the next interval. Called again when a node has neighbours again. */
+  /**
+   * Sends waiting broadcasts: after a quiet time at once, otherwise at the next interval. Called
+   * again when a node has neighbours again.
+   */
   resume(): void {
     const { alarms, env, queue } = this.#deps
     if (this.#alarm !== undefined || !this.#isRunning || queue.size === 0) return
@@ -87,20 +91,27 @@ export class Dissemination {
     this.resume()
   }
 
-  /** The broadcasts to add to a message for `target`; accusations against itself come first (Lifeguard's buddy system). */
+  /**
+   * The broadcasts to add to a message for `target`; accusations against itself come first
+   * (Lifeguard's buddy system).
+   */
   updatesFor(target: string): readonly MembershipEvent[] {
     const { members, queue } = this.#deps
     const member = members.get(target)
     if (member === undefined || member.state === 'alive') return queue.take(UPDATES_PER_MESSAGE_MAX)
     const { event } = member.why
-    // A dead node would not pass it on, so this copy does not count. But the node may be alive after all, and then needs the events.
+    // A dead node would not pass it on, so this copy does not count. But the node may be alive
+    // after all, and then needs the events.
     const updates = isGone(member)
       ? queue.peek(UPDATES_PER_MESSAGE_MAX)
       : queue.take(UPDATES_PER_MESSAGE_MAX)
     return !this.#options.lifeguard || updates.includes(event) ? updates : [event, ...updates]
   }
 
-  /** Sends events in a message of their own. `view`: the receiver only suspects what this node holds for failed. */
+  /**
+   * Sends events in a message of their own. `view`: the receiver only suspects what this node holds
+   * for failed.
+   */
   send(target: string, kind: 'news' | 'view', updates: readonly MembershipEvent[]): void {
     const { links, messages } = this.#deps
     const id = `${kind}-${(this.#sequence++).toString(36)}`
@@ -126,7 +137,10 @@ export class Dissemination {
     if (part.length > 0) this.send(peer, 'view', part)
   }
 
-  /** Compares views with one neighbour. Only suspicions and recent failures are sent: the catalog knows the living. */
+  /**
+   * Compares views with one neighbour. Only suspicions and recent failures are sent: the catalog
+   * knows the living.
+   */
   pushPull(): void {
     const { env, links } = this.#deps
     const [neighbour] = env.random.sample(links.targets(), 1)

@@ -1,8 +1,9 @@
 /**
  * The members this node knows, itself aside: state, incarnation, and why.
  *
- * Claims about a member are ordered by (incarnation, state), alive < suspect < failed < left. The larger one wins, so that all nodes reach the same
- * view in whatever order the news arrives. Only the member itself raises its incarnation, so only it can refute a suspicion. (SWIM §4.2, but
+ * Claims about a member are ordered by (incarnation, state), alive < suspect < failed < left. The
+ * larger one wins, so that all nodes reach the same view in whatever order the news arrives. Only
+ * the member itself raises its incarnation, so only it can refute a suspicion. (SWIM §4.2, but
  * `failed` is not final: a node that was taken for dead can come back.)
  */
 import type { Clock } from '../../base/index.ts'
@@ -15,7 +16,10 @@ export type MemberState = 'alive' | 'suspect' | 'failed' | 'left'
 
 /** Why a member is in its state. */
 export interface StateReason {
-  /** The reason given by the first node that reported it: `probe_failure`, `suspicion_timeout`, `refutation`, ... */
+  /**
+   * The reason given by the first node that reported it: `probe_failure`, `suspicion_timeout`,
+   * `refutation`, ...
+   */
   readonly reason: string
   /** The first node that reported it. */
   readonly source_node: string
@@ -34,16 +38,25 @@ export interface Member {
   /** The process of the latest link. */
   instanceId: string | undefined
   linked: boolean
-  /** A node without `swim/1` can not refute. While this node has evidence that it lives, it refutes on its behalf. */
+  /**
+   * A node without `swim/1` can not refute. While this node has evidence that it lives, it refutes
+   * on its behalf.
+   */
   proxied: boolean
-  /** Time of the last message of the member itself, or of its last answer to a relay; monotonic, and Unix seconds. */
+  /**
+   * Time of the last message of the member itself, or of its last answer to a relay; monotonic, and
+   * Unix seconds.
+   */
   lastSeenMs: number
   lastSeenAt: number
   /** Consecutive ones. */
   probeFailures: number
   suspicion: Suspicion | undefined
   suspicionAlarm: AlarmHandle | undefined
-  /** Suspicions of this incarnation that were disproved by an answer to this node; if repeated, they change nothing. */
+  /**
+   * Suspicions of this incarnation that were disproved by an answer to this node; if repeated, they
+   * change nothing.
+   */
   disproved: { readonly incarnation: number; readonly eventIds: ReadonlySet<string> } | undefined
   why: StateReason
   /** Monotonic. */
@@ -61,7 +74,10 @@ export const CLAIMED_STATE: Readonly<Record<MembershipEventType, MemberState>> =
 
 const RANK: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, failed: 2, left: 3 }
 
-/** Whether a claim is newer than what is held. Another suspicion of a suspect is not, but may confirm the first. */
+/**
+ * Whether a claim is newer than what is held. Another suspicion of a suspect is not, but may
+ * confirm the first.
+ */
 export function supersedes(
   state: MemberState,
   incarnation: number,

@@ -5,7 +5,9 @@ import type { MemberState, StateReason } from './members.ts'
 import type { SwimLinks } from './messages.ts'
 import type { ProbeRecord } from './probing.ts'
 
-/** Why a link ended. Only `closed`, an end without a goodbye, is a hint that the node may be dead. */
+/**
+ * Why a link ended. Only `closed`, an end without a goodbye, is a hint that the node may be dead.
+ */
 export type LinkLossCause = 'closed' | 'goodbye' | 'restarted' | 'departed' | 'stopping' | 'dropped'
 
 /** Why this node changed a state, or reported one. */
@@ -33,7 +35,10 @@ export type ChangeReason =
 
 /** What the rest of the node knows about the fabric. */
 export interface FabricDirectory {
-  /** Whether a node is known, for instance by its entries in the catalog. Otherwise only `node_joined` adds a member. */
+  /**
+   * Whether a node is known, for instance by its entries in the catalog. Otherwise only
+   * `node_joined` adds a member.
+   */
   has(nodeId: string): boolean
   /** Number of nodes; timeouts and retransmissions grow with its logarithm. */
   size(): number
@@ -58,14 +63,20 @@ export interface MembershipOptions {
   /** Timeout for the target, and again for the relays. */
   readonly probeTimeoutMs?: number
   readonly indirectProbes?: number
-  /** A suspicion lasts at least alpha * log10(n) probe intervals, with Lifeguard at most beta times that. */
+  /**
+   * A suspicion lasts at least alpha * log10(n) probe intervals, with Lifeguard at most beta times
+   * that.
+   */
   readonly suspicionAlpha?: number
   readonly suspicionBeta?: number
   /** Number of confirmations that reduce a suspicion to its shortest duration. */
   readonly suspicionConfirmations?: number
   /** Each node sends a broadcast lambda * log10(n + 1) times. */
   readonly retransmitLambda?: number
-  /** Waiting broadcasts are sent to `gossipFanout` neighbours at this interval, besides travelling with probes and answers. */
+  /**
+   * Waiting broadcasts are sent to `gossipFanout` neighbours at this interval, besides travelling
+   * with probes and answers.
+   */
   readonly gossipIntervalMs?: number
   readonly gossipFanout?: number
   readonly lifeguard?: boolean
@@ -104,7 +115,10 @@ export interface MemberExplanation extends MemberSummary {
   readonly linked: boolean
   readonly instance_id: string | null
   readonly suspected_by: readonly { readonly node_id: string; readonly since: number }[]
-  /** Seconds until the suspicion becomes a verdict, by present knowledge; null when it is not suspected. */
+  /**
+   * Seconds until the suspicion becomes a verdict, by present knowledge; null when it is not
+   * suspected.
+   */
   readonly verdict_in_seconds: number | null
   /** Oldest first. */
   readonly events: readonly MembershipEvent[]

@@ -101,7 +101,10 @@ function lone(
     /** `peer` brings news. */
     hear: (peer: string, updates: readonly MembershipEvent[], kind: ProbeKind = 'news') =>
       membership.receive(peer, from(peer).probe(kind, 'x', SELF, updates)),
-    /** The answers of `peer` to all probes it was sent from now on, until the returned function is called. */
+    /**
+     * The answers of `peer` to all probes it was sent from now on, until the returned function is
+     * called.
+     */
     answer(peer: string, message: SwimMessage, updates: readonly MembershipEvent[] = []) {
       membership.receive(peer, from(peer).ack(message.payload.probe_id, SELF, peer, updates))
     },

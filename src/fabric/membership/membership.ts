@@ -1,21 +1,27 @@
 /**
- * Which nodes are alive: SWIM failure detection with Lifeguard's refinements, as a state machine over `Env`.
+ * Which nodes are alive: SWIM failure detection with Lifeguard's refinements, as a state machine
+ * over `Env`.
  *
  *     const membership = new Membership({ env, nodeId, instanceId, links: { send, targets } })
  *     membership.observe(({ event, state }) => ...)
  *     membership.start()
  *
- * The file follows the protocol. Each interval a node *probes* one of the nodes it is linked to (probing.ts has a probe from question to result).
- * One that does not answer is *suspect*: a timer runs, which further accusers shorten (suspicion.ts). The suspect *refutes* by raising its
- * incarnation, and is *alive* again; if it does not, it is declared *failed*. Every change is broadcast (dissemination.ts), and changes reported by
- * others go through the same states; members.ts has the order of claims.
+ * The file follows the protocol. Each interval a node *probes* one of the nodes it is linked to
+ * (probing.ts has a probe from question to result). One that does not answer is *suspect*: a timer
+ * runs, which further accusers shorten (suspicion.ts). The suspect *refutes* by raising its
+ * incarnation, and is *alive* again; if it does not, it is declared *failed*. Every change is
+ * broadcast (dissemination.ts), and changes reported by others go through the same states;
+ * members.ts has the order of claims.
  *
- * Lifeguard (arXiv:1707.00788) makes three additions: local health scales interval and timeout (awareness.ts), a suspicion waits for confirmations,
- * and a suspect is informed first. This implementation adds one more: a timer that fires late shows that the process was paused, so silence until
- * then proves nothing. `lifeguard: false` gives plain SWIM, plus the rule of the Python implementation that two accusers decide (`consensus`).
+ * Lifeguard (arXiv:1707.00788) makes three additions: local health scales interval and timeout
+ * (awareness.ts), a suspicion waits for confirmations, and a suspect is informed first. This
+ * implementation adds one more: a timer that fires late shows that the process was paused, so
+ * silence until then proves nothing. `lifeguard: false` gives plain SWIM, plus the rule of the
+ * Python implementation that two accusers decide (`consensus`).
  *
- * Sources: Das, Gupta, Motivala: SWIM (DSN 2002); Dadgar, Phillips, Currey: Lifeguard (DSN 2018). That a node only suspects what a new neighbour
- * reports as failed is memberlist's rule for push/pull.
+ * Sources: Das, Gupta, Motivala: SWIM (DSN 2002); Dadgar, Phillips, Currey: Lifeguard (DSN 2018).
+ * That a node only suspects what a new neighbour reports as failed is memberlist's rule for
+ * push/pull.
  */
 import { BoundedQueue, type Clock, type LogScope, type Random } from '../../base/index.ts'
 import {
@@ -129,7 +135,10 @@ export class Membership {
   readonly #dissemination: Dissemination
   readonly #probing: Probing
   readonly #probeOrder: ProbeOrder
-  /** A target of this pass has sent a probe since the last round, which counts as this round's probe. */
+  /**
+   * A target of this pass has sent a probe since the last round, which counts as this round's
+   * probe.
+   */
   #isRoundAnswered = false
   /** A node in poor health leaves out rounds: so its probe interval grows. */
   #roundsToSkip = 0
@@ -296,7 +305,8 @@ export class Membership {
     if (this.#phase !== 'alive' || why !== 'closed' || isGone(member)) {
       if (why !== 'restarted') this.#probing.abandon(peer)
     } else if (linked) this.#probing.linkLost(peer)
-    // Without `swim/1`, no relay can probe it. But other nodes that have a link to it will refute for it.
+    // Without `swim/1`, no relay can probe it. But other nodes that have a link to it will refute
+    // for it.
     else if (proxied && member.state === 'alive') this.#suspect(member, 'link_lost', { link: why })
   }
 
@@ -314,7 +324,10 @@ export class Membership {
     else this.#changeAndBroadcast(member, event, null)
   }
 
-  /** A neighbour treats `gone` as present. If it failed or left, as far as this node knows, the neighbour is sent that event. */
+  /**
+   * A neighbour treats `gone` as present. If it failed or left, as far as this node knows, the
+   * neighbour is sent that event.
+   */
   correct(peer: string, gone: string): void {
     const member = this.#members.get(gone)
     if (this.#phase === 'alive' && member !== undefined && isGone(member))
@@ -322,8 +335,9 @@ export class Membership {
   }
 
   /**
-   * Evidence from outside (a socket, a status) that a node lives which does not take part in failure detection. From now on this node refutes
-   * suspicions on its behalf. `detail` is shown to the operator.
+   * Evidence from outside (a socket, a status) that a node lives which does not take part in
+   * failure detection. From now on this node refutes suspicions on its behalf. `detail` is shown to
+   * the operator.
    */
   reportAlive(nodeId: string, detail: string): void {
     if (nodeId === this.#nodeId) return
@@ -371,7 +385,10 @@ export class Membership {
     this.#roundsToSkip = this.#awareness.score
   }
 
-  /** A target that probes this node answers its own probe by that. So each pair of neighbours needs about one probe a pass instead of two. */
+  /**
+   * A target that probes this node answers its own probe by that. So each pair of neighbours needs
+   * about one probe a pass instead of two.
+   */
   #onProbedBy(from: string): void {
     if (
       this.#awareness.score === 0 &&
@@ -500,7 +517,10 @@ export class Membership {
 
   // Alive again: a suspect answers, or refutes.
 
-  /** The member answered this node, so here the suspicions of it are wrong. Other nodes wait until it refutes. */
+  /**
+   * The member answered this node, so here the suspicions of it are wrong. Other nodes wait until
+   * it refutes.
+   */
   #recover(member: Member, reason: ChangeReason): void {
     const eventIds = new Set(member.disproved?.eventIds)
     for (const { eventId } of member.suspicion?.suspecters.values() ?? []) eventIds.add(eventId)
@@ -565,7 +585,8 @@ export class Membership {
           : this.#receiveUpdate(event, from, isView)
       this.#updatesHeard[verdict]++
       if (verdict !== 'stale' || CLAIMED_STATE[event.event_type] === 'alive') continue
-      // A broadcast is sent a bounded number of times and may miss a node: one that still sends the accusation has not received the refutation.
+      // A broadcast is sent a bounded number of times and may miss a node: one that still sends the
+      // accusation has not received the refutation.
       const answer = this.#members.get(event.node_id)?.why.event
       if (answer !== undefined) corrections.push(answer)
     }
@@ -630,7 +651,8 @@ export class Membership {
     }
     const isAliveHere = member.state === 'alive' && event.incarnation === member.incarnation
     if (isView && event.event_type === 'node_failed' && isAliveHere) {
-      // An old event from another part of the fabric: here the member is alive, and gets the chance to refute.
+      // An old event from another part of the fabric: here the member is alive, and gets the chance
+      // to refute.
       const evidence = { failed_according_to: event.source_node, reason: event.reason }
       this.#suspect(member, 'neighbour_view', evidence, event.source_node)
       return 'applied'
@@ -643,7 +665,10 @@ export class Membership {
 
   // Changes of the table of members, whatever their cause.
 
-  /** @returns an event, if another process was linked under this name before: the neighbour gets it as a claim to refute */
+  /**
+   * @returns an event, if another process was linked under this name before: the neighbour gets it
+   *   as a claim to refute
+   */
   #link(peer: string, instanceId: string): MembershipEvent | undefined {
     const member = this.#members.get(peer)
     if (member === undefined) {
@@ -664,8 +689,9 @@ export class Membership {
       if (member.state === 'suspect') this.#recover(member, 'link_established')
       return undefined
     }
-    // Claims about the previous process do not hold for the new one. Its incarnation does, because other nodes compare with it. By refuting the
-    // returned claim, the new process raises its own above it.
+    // Claims about the previous process do not hold for the new one. Its incarnation does, because
+    // other nodes compare with it. By refuting the returned claim, the new process raises its own
+    // above it.
     this.#probing.abandon(peer)
     const joined = this.#createEvent('node_joined', member, 'restart', {
       previous_instance_id: previousInstance,
@@ -676,7 +702,10 @@ export class Membership {
     })
   }
 
-  /** Adds a member in the state that the event claims, and broadcasts the event. Undefined when the table is full. */
+  /**
+   * Adds a member in the state that the event claims, and broadcasts the event. Undefined when the
+   * table is full.
+   */
   #add(event: MembershipEvent, heardFrom: string | null): Member | undefined {
     const member = this.#members.create(
       event.node_id,
@@ -819,7 +848,10 @@ export class Membership {
     return this.#phase === 'joining' ? undefined : this.#phase
   }
 
-  /** Calls `observer` at every further change of another member's state, until the returned function is called. */
+  /**
+   * Calls `observer` at every further change of another member's state, until the returned function
+   * is called.
+   */
   observe(observer: (change: MembershipChange) => void): () => void {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
@@ -890,7 +922,10 @@ export class Membership {
     const self = this.#phase === 'alive' ? 1 : 0
     const timeout = suspicionBoundsMs(this.#population(), probeIntervalMs, suspicionAlpha, 1)
     return {
-      /** Intervals and timeouts in seconds; `suspicion_timeout` is the least, at the present size of the group. */
+      /**
+       * Intervals and timeouts in seconds; `suspicion_timeout` is the least, at the present size of
+       * the group.
+       */
       membership_info: {
         node_id: this.#nodeId,
         incarnation: this.#incarnation,

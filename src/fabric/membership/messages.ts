@@ -1,13 +1,13 @@
 /**
- * The envelopes of failure detection. They go only to linked nodes and are never passed on, so the members for a path through the fabric stay
- * empty.
+ * The envelopes of failure detection. They go only to linked nodes and are never passed on, so the
+ * members for a path through the fabric stay empty.
  */
 import type { Clock } from '../../base/index.ts'
 import type { MembershipEvent, SwimMessage } from '../../wire/index.ts'
 
 /**
- * `direct`: answer the sender. `relayed`: answer the sender, who asks for another node. `news`, `view`: nothing to answer; see
- * {@link MembershipEvent}s.
+ * `direct`: answer the sender. `relayed`: answer the sender, who asks for another node. `news`,
+ * `view`: nothing to answer; see {@link MembershipEvent}s.
  */
 export type ProbeKind = 'direct' | 'relayed' | 'news' | 'view'
 

@@ -1,6 +1,7 @@
 /**
- * The order of probes (SWIM §4.3): round robin over a shuffled list, shuffled anew after each pass. Every target is probed once a pass, so that a
- * failure is certainly found within two passes, and no two nodes follow the same order.
+ * The order of probes (SWIM §4.3): round robin over a shuffled list, shuffled anew after each pass.
+ * Every target is probed once a pass, so that a failure is certainly found within two passes, and
+ * no two nodes follow the same order.
  */
 import type { Random } from '../../base/index.ts'
 
@@ -11,7 +12,10 @@ export function createProbeOrder(random: Random) {
   let at = 0
 
   return {
-    /** The next target that is `eligible`; undefined when a whole new pass has none. `targets` is called at the beginning of a pass. */
+    /**
+     * The next target that is `eligible`; undefined when a whole new pass has none. `targets` is
+     * called at the beginning of a pass.
+     */
     next(
       targets: () => readonly string[],
       eligible: (target: string) => boolean,
@@ -27,7 +31,10 @@ export function createProbeOrder(random: Random) {
       }
       return undefined
     },
-    /** The target has shown that it is alive: this pass needs not probe it. False when it was not to be probed any more. */
+    /**
+     * The target has shown that it is alive: this pass needs not probe it. False when it was not to
+     * be probed any more.
+     */
     spare(target: string): boolean {
       const place = pass.indexOf(target, at)
       if (place === -1) return false

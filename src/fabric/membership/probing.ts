@@ -1,6 +1,7 @@
 /**
- * One probe from question to result (SWIM §3.1): ask the target. If it does not answer in time, let k other nodes ask it. If they get no answer
- * within another timeout either, it failed. A relay without an answer reports that (`nack`, Lifeguard), which separates a dead target from a
+ * One probe from question to result (SWIM §3.1): ask the target. If it does not answer in time, let
+ * k other nodes ask it. If they get no answer within another timeout either, it failed. A relay
+ * without an answer reports that (`nack`, Lifeguard), which separates a dead target from a
  * requester that receives nothing. The same code relays the probes of other nodes.
  */
 import type { Env } from '../../base/index.ts'
@@ -12,7 +13,10 @@ import type { Dissemination } from './dissemination.ts'
 import type { Members } from './members.ts'
 import type { SwimLinks, SwimMessages } from './messages.ts'
 
-/** `timeout`: no answer, and no relay left to ask. `failure`: the link was gone, and there was no relay to ask. */
+/**
+ * `timeout`: no answer, and no relay left to ask. `failure`: the link was gone, and there was no
+ * relay to ask.
+ */
 export type ProbeResult =
   | 'success'
   | 'failure'
@@ -105,7 +109,10 @@ export class Probing {
     this.#idPrefix = deps.env.random.int(36 ** 6).toString(36)
   }
 
-  /** False when there is no link to it, or too many probes are running. A target that is being probed is not probed twice. */
+  /**
+   * False when there is no link to it, or too many probes are running. A target that is being
+   * probed is not probed twice.
+   */
   start(target: string): boolean {
     if (this.#probes.size >= PROBES_ACTIVE_MAX || this.#probeOf.has(target)) {
       this.#counts.skipped_total++

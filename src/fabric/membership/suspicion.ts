@@ -1,14 +1,15 @@
 /**
  * How long a suspect has time to refute (Lifeguard, arXiv:1707.00788 §IV-B).
  *
- * A single accuser may itself be in trouble, so with only one the wait is long. Each further member with the same suspicion makes it more likely,
- * and shortens the wait, down to that of plain SWIM.
+ * A single accuser may itself be in trouble, so with only one the wait is long. Each further member
+ * with the same suspicion makes it more likely, and shortens the wait, down to that of plain SWIM.
  */
 import { SUSPECTERS_CERTAIN, SUSPECTERS_MAX } from './constants.ts'
 
 /**
- * Milliseconds from the beginning of a suspicion to the verdict: `maxMs` without confirmation, falling with the logarithm of their number to
- * `minMs` at `expected` confirmations. With `expected` 0 no other member could confirm, and it is `minMs`.
+ * Milliseconds from the beginning of a suspicion to the verdict: `maxMs` without confirmation,
+ * falling with the logarithm of their number to `minMs` at `expected` confirmations. With
+ * `expected` 0 no other member could confirm, and it is `minMs`.
  */
 function suspicionTimeoutMs(
   confirmations: number,
@@ -22,8 +23,8 @@ function suspicionTimeoutMs(
 }
 
 /**
- * The two limits of the timeout in a group of `members`: alpha * log10(members) probe intervals, in which news reaches every member and a
- * refutation comes back, and `beta` times that.
+ * The two limits of the timeout in a group of `members`: alpha * log10(members) probe intervals, in
+ * which news reaches every member and a refutation comes back, and `beta` times that.
  */
 export function suspicionBoundsMs(
   members: number,
@@ -48,7 +49,10 @@ export interface Suspicion {
   readonly maxMs: number
   /** The accusers, with their events, in order of arrival. */
   readonly suspecters: Map<string, { readonly eventId: string; readonly at: number }>
-  /** How often this process was paused when the time was up, and waited a little longer for messages that may have arrived meanwhile. */
+  /**
+   * How often this process was paused when the time was up, and waited a little longer for messages
+   * that may have arrived meanwhile.
+   */
   extensions: number
 }
 

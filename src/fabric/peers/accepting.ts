@@ -1,6 +1,7 @@
 /**
- * Accepted connections, each of which may turn out to be a peer's. The first valid `server` frame identifies it, once. Until then, frames of the
- * fabric are served only where another link proves their sender, so that no node enters the catalog past the authorisation.
+ * Accepted connections, each of which may turn out to be a peer's. The first valid `server` frame
+ * identifies it, once. Until then, frames of the fabric are served only where another link proves
+ * their sender, so that no node enters the catalog past the authorisation.
  */
 import type { CloseInfo, Connection, OutboundObject } from '../../transport/index.ts'
 import {
@@ -23,8 +24,9 @@ import { newLink, type PeerCore } from './peer-core.ts'
 import type { Refusal } from './ports.ts'
 
 /**
- * `handled`: nothing left to do. `refused`: counted and, where the protocol has an answer, answered. `not_served`: no frame for peers, or its role
- * is not served; the caller answers as it does for any unknown role.
+ * `handled`: nothing left to do. `refused`: counted and, where the protocol has an answer,
+ * answered. `not_served`: no frame for peers, or its role is not served; the caller answers as it
+ * does for any unknown role.
  */
 export type AcceptedOutcome = 'handled' | 'refused' | 'not_served'
 
@@ -58,7 +60,10 @@ export class AcceptedPeer {
     return this.#link?.gone === true ? undefined : this.#link
   }
 
-  /** A frame of role `server`, or of any other role that peers serve. Answers go out in the order the protocol fixes. */
+  /**
+   * A frame of role `server`, or of any other role that peers serve. Answers go out in the order
+   * the protocol fixes.
+   */
   receive(frame: Frame, text: string | undefined): AcceptedOutcome {
     const link = this.#link
     // The connection is closing: later frames are ignored.

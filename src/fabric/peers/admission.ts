@@ -97,7 +97,10 @@ export class Admission {
     return undefined
   }
 
-  /** Counts a connection of a node of this cluster; returns a refusal when there were too many lately. */
+  /**
+   * Counts a connection of a node of this cluster; returns a refusal when there were too many
+   * lately.
+   */
   checkRate(clusterId: string): Refusal | undefined {
     const rates = this.#foreignRates
     if (clusterId === this.#deps.self.clusterId || rates === undefined || rates.tryTake(clusterId))
@@ -123,7 +126,8 @@ export class Admission {
     this.#options.onRefused?.(record)
     if (reason === 'departed' && this.#goodbyeLog.debugOn)
       this.#goodbyeLog.debug(`refused because departed peer=${shown} remote=${remote}`)
-    // One list of peers for all nodes is the usual case, and a node cannot know every name of its own.
+    // One list of peers for all nodes is the usual case, and a node cannot know every name of its
+    // own.
     if (reason === 'self') return
     if (reason === 'federation' && this.#policy.logConnectionRejections === false) return
     this.#oncePerPeer.log(`refused ${remote}`, (more) => {

@@ -1,6 +1,7 @@
 /**
- * Configured peers under other spellings than their node ids: `WS://localhost:7400/` is the node `ws://127.0.0.1:7400`, known before it is dialled.
- * So a node does not dial itself, one that said goodbye, or one that is linked already.
+ * Configured peers under other spellings than their node ids: `WS://localhost:7400/` is the node
+ * `ws://127.0.0.1:7400`, known before it is dialled. So a node does not dial itself, one that said
+ * goodbye, or one that is linked already.
  */
 import { comparableNodeUrl } from '../../base/index.ts'
 

@@ -1,6 +1,7 @@
 /**
- * When peers came and went, and why: `connection_established` with the first usable link to a node, `connection_lost` once, when its last one ends.
- * The last events are kept, and how often each peer reconnected, to answer "which peers keep reconnecting?".
+ * When peers came and went, and why: `connection_established` with the first usable link to a node,
+ * `connection_lost` once, when its last one ends. The last events are kept, and how often each peer
+ * reconnected, to answer "which peers keep reconnecting?".
  */
 import { BoundedQueue, type Clock, type LogScope } from '../../base/index.ts'
 import { errorLine, type GoodbyeReason } from '../../wire/index.ts'
@@ -63,13 +64,22 @@ export interface ReconnectHistory {
   /** Times it was established again after a loss. */
   readonly reconnects: number
   readonly restarts: number
-  /** How often, in the last 10 minutes, a link to the same process broke without a goodbye and was made again; counted up to 32. */
+  /**
+   * How often, in the last 10 minutes, a link to the same process broke without a goodbye and was
+   * made again; counted up to 32.
+   */
   readonly reconnects_10m: number
-  /** When another process was linked after one that ended without a goodbye, Unix seconds, the latest last: the last 32 since a goodbye. */
+  /**
+   * When another process was linked after one that ended without a goodbye, Unix seconds, the
+   * latest last: the last 32 since a goodbye.
+   */
   readonly crash_restarts_at: readonly number[]
   /** The same after one that said goodbye, unless for maintenance: the last 32. */
   readonly goodbye_restarts_at: readonly number[]
-  /** When a process was linked again that another one had replaced, Unix seconds, the latest last: the last 32. Two processes use the URL. */
+  /**
+   * When a process was linked again that another one had replaced, Unix seconds, the latest last:
+   * the last 32. Two processes use the URL.
+   */
   readonly returned_at: readonly number[]
   /** Unix seconds. */
   readonly last_established_at: number | null
@@ -129,7 +139,10 @@ export class ConnectionEvents {
     }
   }
 
-  /** Calls `listener` with every further event, until the returned function is called. If a listener throws, the others still run. */
+  /**
+   * Calls `listener` with every further event, until the returned function is called. If a listener
+   * throws, the others still run.
+   */
   observe(listener: (event: ConnectionEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -207,7 +220,9 @@ export class ConnectionEvents {
   }
 }
 
-/** A goodbye ends a series of crashes. A peer that does not identify its processes has empty ids. */
+/**
+ * A goodbye ends a series of crashes. A peer that does not identify its processes has empty ids.
+ */
 function noteProcess(
   history: History,
   { instance_id: now, timestamp }: ConnectionEstablished,

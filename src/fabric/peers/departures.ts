@@ -1,8 +1,9 @@
 /**
- * Nodes that said goodbye. For a grace period, a departed process is not admitted again, so that it does not come and go while it shuts down; a new
- * process at the same url is accepted at once.
+ * Nodes that said goodbye. For a grace period, a departed process is not admitted again, so that it
+ * does not come and go while it shuts down; a new process at the same url is accepted at once.
  *
- * The period starts when the goodbye is received, by this node's monotonic clock; the sender's clock does not matter.
+ * The period starts when the goodbye is received, by this node's monotonic clock; the sender's
+ * clock does not matter.
  */
 import { type Clock, type LogScope, silentLog } from '../../base/index.ts'
 import type { GoodbyeReason } from '../../wire/index.ts'
@@ -28,7 +29,10 @@ export function createDepartures(clock: Clock, graceSeconds: number, log: LogSco
   const graceMs = graceSeconds * 1000
   /** All are kept equally long, so the order of insertion is the order of expiry. */
   const records = new Map<string, Departure & { readonly expiresAtMs: number }>()
-  /** `superseded_total`: dropped because a new process came to the url; `forgotten_total`: because there were too many. */
+  /**
+   * `superseded_total`: dropped because a new process came to the url; `forgotten_total`: because
+   * there were too many.
+   */
   const counters = { recorded_total: 0, expired_total: 0, superseded_total: 0, forgotten_total: 0 }
 
   /** Drops expired records. */
@@ -65,7 +69,10 @@ export function createDepartures(clock: Clock, graceSeconds: number, log: LogSco
       return true
     },
 
-    /** Asking about a different process drops the record. An unknown instance on either side counts as the same process. */
+    /**
+     * Asking about a different process drops the record. An unknown instance on either side counts
+     * as the same process.
+     */
     isDeparted(nodeUrl: string, instanceId = ''): boolean {
       const record = records.get(nodeUrl)
       if (record === undefined) return false

@@ -1,6 +1,7 @@
 /**
- * Dialed connections: this node sends its STATUS first; the connection becomes a link when the peer's own STATUS has identified it. A refusal,
- * which comes as an error answer and a close, is a failed dial with its reason. No `server` frame is ever answered here: the other side would take
+ * Dialed connections: this node sends its STATUS first; the connection becomes a link when the
+ * peer's own STATUS has identified it. A refusal, which comes as an error answer and a close, is a
+ * failed dial with its reason. No `server` frame is ever answered here: the other side would take
  * the answer for an unknown request.
  */
 import type { Cancel } from '../../base/index.ts'
@@ -54,8 +55,8 @@ export class DialedConnection {
   #reject: (error: DialRefused) => void = () => {}
 
   /**
-   * @param expectedNodeId the node that was dialed; a peer that identifies itself differently is kept under its own name, and the other one becomes
-   * an alias
+   * @param expectedNodeId the node that was dialed; a peer that identifies itself differently is
+   *   kept under its own name, and the other one becomes an alias
    * @param context the purpose of the dial, for the log
    */
   constructor(
@@ -184,7 +185,10 @@ export class DialedConnection {
     else core.receiveStatus(link, body)
   }
 
-  /** The answer to a STATUS of this node: an error refuses the link, any other one measures the round trip. */
+  /**
+   * The answer to a STATUS of this node: an error refuses the link, any other one measures the
+   * round trip.
+   */
   #receiveAnswer(frame: Frame): void {
     const { env, links, traffic } = this.#core
     const link = this.#link

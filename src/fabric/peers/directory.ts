@@ -1,6 +1,7 @@
 /**
- * The directory: every known node, with the descriptor it announced. It follows the catalog's node entries, except that a node with an open link
- * stays when its descriptor expires. It contains the own node too, so that a size of 1 means "alone".
+ * The directory: every known node, with the descriptor it announced. It follows the catalog's node
+ * entries, except that a node with an open link stays when its descriptor expires. It contains the
+ * own node too, so that a size of 1 means "alone".
  */
 import type { LogScope } from '../../base/index.ts'
 import { byClusterAndNode, type CatalogDelta, type NodeEntry } from '../../wire/index.ts'
@@ -67,7 +68,8 @@ export class Directory {
       if (source.kind === 'expiry' && this.#deps.isConnected(nodeId)) this.#lapsed.add(nodeId)
       else this.remove(nodeId)
     }
-    // Entries received by sync expire by the beats of their owner, not by any wall clock; the catalog has checked that already.
+    // Entries received by sync expire by the beats of their owner, not by any wall clock; the
+    // catalog has checked that already.
     const isDated = source.kind === 'gossip' || source.kind === 'restore'
     for (const entry of delta.nodes) {
       const isExpired = isDated && now > entry.advertised_at + entry.ttl_seconds

@@ -1,9 +1,11 @@
 /**
  * Frames of the fabric that arrive on an accepted connection before its STATUS.
  *
- * A node of the Python implementation opens a connection when it has something to send, and may identify itself seconds later. Its frames are
- * served at once if a link to the node they name is open and the connection comes from the same address with the same credential: the sender named
- * in a frame proves nothing by itself. Otherwise they wait for the STATUS, except calls, which are always answered.
+ * A node of the Python implementation opens a connection when it has something to send, and may
+ * identify itself seconds later. Its frames are served at once if a link to the node they name is
+ * open and the connection comes from the same address with the same credential: the sender named in
+ * a frame proves nothing by itself. Otherwise they wait for the STATUS, except calls, which are
+ * always answered.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { Connection } from '../../transport/index.ts'
@@ -180,7 +182,10 @@ function isSameHost(a: Connection, b: Connection): boolean {
   )
 }
 
-/** An IPv4 address may be written as an IPv6 one, and a machine reaches itself by any loopback address. */
+/**
+ * An IPv4 address may be written as an IPv6 one, and a machine reaches itself by any loopback
+ * address.
+ */
 function comparableAddress(address: string): string {
   const plain = address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address
   return plain === '::1' || plain.startsWith('127.') ? 'loopback' : plain

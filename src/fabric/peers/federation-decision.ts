@@ -1,6 +1,6 @@
 /**
- * Which clusters and nodes this node connects to: one decision with its reason, made before a new node becomes a peer and before a foreign node is
- * dialed.
+ * Which clusters and nodes this node connects to: one decision with its reason, made before a new
+ * node becomes a peer and before a foreign node is dialed.
  */
 import { coversName, coversNodeUrl } from '../../base/index.ts'
 
@@ -9,7 +9,10 @@ export type FederationMode = 'strict_isolation' | 'explicit_bridging' | 'permiss
 /** The operator's configuration; the federation settings have this structure. */
 export interface FederationPolicy {
   readonly federationMode: FederationMode
-  /** Clusters admitted under `explicit_bridging` without a bridge of their own; `*` stands for any characters. */
+  /**
+   * Clusters admitted under `explicit_bridging` without a bridge of their own; `*` stands for any
+   * characters.
+   */
   readonly allowedForeignClusterIds: readonly string[]
   readonly explicitBridges: readonly FederationBridge[]
   /** Log rejected connections at WARNING; default true. */

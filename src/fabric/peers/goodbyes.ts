@@ -1,6 +1,6 @@
 /**
- * Goodbyes of peers, and those of this node. Linked peers get one over their links, some of the known nodes without a link over a short connection of
- * their own, and the others by gossip.
+ * Goodbyes of peers, and those of this node. Linked peers get one over their links, some of the
+ * known nodes without a link over a short connection of their own, and the others by gossip.
  */
 import { type LogScope, mapConcurrently } from '../../base/index.ts'
 import type { Connection, OutboundObject } from '../../transport/index.ts'
@@ -45,7 +45,10 @@ export class Goodbyes {
     this.#log = core.env.log.scope('goodbye')
   }
 
-  /** Calls `listener` when a peer said goodbye, after its entries were removed and before its links are closed. */
+  /**
+   * Calls `listener` when a peer said goodbye, after its entries were removed and before its links
+   * are closed.
+   */
   observe(listener: (event: DepartureEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -53,7 +56,10 @@ export class Goodbyes {
 
   // Of peers
 
-  /** Why a goodbye is ignored; undefined when it is not. `from`: its link; undefined when it was the first frame of a connection. */
+  /**
+   * Why a goodbye is ignored; undefined when it is not. `from`: its link; undefined when it was the
+   * first frame of a connection.
+   */
   check(body: GoodbyeBody, from: OwnedLink | undefined): GoodbyeIgnored | undefined {
     this.received++
     const why = this.#whyIgnored(body, from)
@@ -74,7 +80,8 @@ export class Goodbyes {
     if (from !== undefined && from.nodeId !== nodeId) return 'third_party'
     const known = this.#knownInstance(nodeId)
     if (known === '' || known === instanceId) return undefined
-    // An identified peer may leave its instance out, as older nodes do; on a new connection it is the only proof.
+    // An identified peer may leave its instance out, as older nodes do; on a new connection it is
+    // the only proof.
     return from !== undefined && instanceId === '' ? undefined : 'foreign_instance'
   }
 
@@ -89,7 +96,10 @@ export class Goodbyes {
     )
   }
 
-  /** Processes a goodbye: records it, removes the node from directory and catalog, and ends its links. */
+  /**
+   * Processes a goodbye: records it, removes the node from directory and catalog, and ends its
+   * links.
+   */
   receive(body: GoodbyeBody): void {
     const { deps, departures, directory, env, links, options } = this.#core
     const { departing_node_url: nodeId, cluster_id: clusterId, reason } = body
@@ -124,7 +134,10 @@ export class Goodbyes {
 
   // Of this node
 
-  /** Says goodbye to all linked peers and, within the budget, to known nodes without a link. Resolves when all have been sent. */
+  /**
+   * Says goodbye to all linked peers and, within the budget, to known nodes without a link.
+   * Resolves when all have been sent.
+   */
   async send(reason: GoodbyeReason) {
     const { departures, deps, directory, env, links } = this.#core
     const frame = this.#frame(reason)

@@ -1,8 +1,10 @@
 /**
- * The open links to peers, at most one dialed and one accepted per node id, and the sending of frames over them.
+ * The open links to peers, at most one dialed and one accepted per node id, and the sending of
+ * frames over them.
  *
- * The dialed link is preferred: a reference node reads more on a link it accepted. If sending to a peer keeps failing, its circuit breaker stops it
- * for a while; a new link starts with a closed one.
+ * The dialed link is preferred: a reference node reads more on a link it accepted. If sending to a
+ * peer keeps failing, its circuit breaker stops it for a while; a new link starts with a closed
+ * one.
  */
 import type { Cancel, Env, LogScope } from '../../base/index.ts'
 import {
@@ -35,7 +37,10 @@ export type PeerExtension =
   | 'batches/1'
   | 'hub/1'
   | 'leaf/1'
-/** Of every node; `batches/1`, and what a node is towards hubs (`hub/1`, `leaf/1`), come with its settings. */
+/**
+ * Of every node; `batches/1`, and what a node is towards hubs (`hub/1`, `leaf/1`), come with its
+ * settings.
+ */
 export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'sync/1',
   'swim/1',
@@ -82,7 +87,10 @@ export function newStatusTrack() {
     sentAtMs: Number.NEGATIVE_INFINITY,
     /** Digest of the members of the last STATUS whose changes are sent at once. */
     signature: '',
-    /** The wall clock less the monotonic one when it was sent, s: another one now means that the wall clock was set. */
+    /**
+     * The wall clock less the monotonic one when it was sent, s: another one now means that the
+     * wall clock was set.
+     */
     clockOffset: 0,
   }
 }
@@ -116,19 +124,29 @@ export interface PeerSender {
   has(nodeId: string, extension: PeerExtension): boolean
   /** Size that a frame to the peer should not exceed, bytes. */
   frameBytesMax(nodeId: string): number
-  /** Round trip of its link, ms, smoothed where it is measured often; undefined before the first measurement. */
+  /**
+   * Round trip of its link, ms, smoothed where it is measured often; undefined before the first
+   * measurement.
+   */
   roundTripMs(nodeId: string): number | undefined
   /** What the last answer of the peer took, ms. */
   lastRoundTripMs(nodeId: string): number | undefined
-  /** Measures the round trip of its link now, ms; undefined: there is no link, or no answer in time. */
+  /**
+   * Measures the round trip of its link now, ms; undefined: there is no link, or no answer in time.
+   */
   measureRoundTrip(nodeId: string): Promise<number | undefined>
-  /** When an answer of the peer last measured it, monotonic; undefined: never, or only pings of the transport did. */
+  /**
+   * When an answer of the peer last measured it, monotonic; undefined: never, or only pings of the
+   * transport did.
+   */
   roundTripAtMs(nodeId: string): number | undefined
   /** Unsent bytes for the peer; undefined without a link. */
   bufferedBytes(nodeId: string): number | undefined
   /** Bytes that have arrived over its links, also of messages that are not complete. */
   receivedBytes(nodeId: string): number
-  /** Share of the frames for the peer that were sent, 0 to 1; undefined without a link or a frame. */
+  /**
+   * Share of the frames for the peer that were sent, 0 to 1; undefined without a link or a frame.
+   */
   deliveryRatio(nodeId: string): number | undefined
   clusterOf(nodeId: string): string | undefined
 }
@@ -167,10 +185,16 @@ export interface LinkView {
 
 /** Weight of a new sample, as TCP smooths its round trip (RFC 6298, alpha). */
 const ROUND_TRIP_GAIN = 1 / 8
-/** Of a shorter one: what took longer before was a busy node, such as one that starts, and not the way. */
+/**
+ * Of a shorter one: what took longer before was a busy node, such as one that starts, and not the
+ * way.
+ */
 const SHORTER_GAIN = 1 / 2
 
-/** As a value where the connection takes values, else as text. @throws MessageTooLargeError */
+/**
+ * As a value where the connection takes values, else as text.
+ * @throws MessageTooLargeError
+ */
 export function transmit(connection: Connection, frame: OutboundObject): boolean {
   return connection.sendObject === undefined
     ? connection.send(frame.text)
@@ -340,7 +364,10 @@ export class LinkTable implements PeerSender {
     return bestOf(this.#peers.get(nodeId))
   }
 
-  /** Adds a link; one of the same kind is replaced and ends a little later. True when it is the peer's first. */
+  /**
+   * Adds a link; one of the same kind is replaced and ends a little later. True when it is the
+   * peer's first.
+   */
   add(link: OwnedLink): boolean {
     const { nodeId, kind } = link
     const known = this.#peers.get(nodeId)
@@ -490,7 +517,10 @@ function isNarrow(peer: PeerState, link: OwnedLink): boolean {
   return link.kind === 'accepted' && peer.extensions.size === 0
 }
 
-/** Round trips come from answered statuses and probes. A reference node that dialed this one answers neither: for it, they come from pings. */
+/**
+ * Round trips come from answered statuses and probes. A reference node that dialed this one answers
+ * neither: for it, they come from pings.
+ */
 function roundTripOf({ accepted, dialed, roundTripMs }: PeerState): number | undefined {
   return roundTripMs ?? dialed?.connection.roundTripMs ?? accepted?.connection.roundTripMs
 }

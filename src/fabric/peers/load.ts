@@ -1,8 +1,14 @@
-/** How busy and how fresh a peer is: the formulas for `list_peers`, for `cluster_map`, and for hiding stale peers. */
+/**
+ * How busy and how fresh a peer is: the formulas for `list_peers`, for `cluster_map`, and for
+ * hiding stale peers.
+ */
 import { float, type RawJson } from '../../wire/index.ts'
 import { STATUS_REFRESH_MS, STATUS_REST_REFRESH_MS } from './constants.ts'
 
-/** Up to this many target peers every peer is expected to have a link, so that a missing one means something. */
+/**
+ * Up to this many target peers every peer is expected to have a link, so that a missing one means
+ * something.
+ */
 export const FULL_MESH_MAX = 20
 
 /** The expected number of peers. `directorySize` counts the own node, as it always has. */
@@ -15,7 +21,10 @@ export function disconnectedStaleSeconds(gossipIntervalSeconds: number, hint: nu
   return Math.max(1, gossipIntervalSeconds * Math.max(4, Math.sqrt(hint)))
 }
 
-/** Age at which a peer without a link is no longer listed whatever its last status said, seconds. Only up to {@link FULL_MESH_MAX} peers. */
+/**
+ * Age at which a peer without a link is no longer listed whatever its last status said, seconds.
+ * Only up to {@link FULL_MESH_MAX} peers.
+ */
 export function silentStaleSeconds(gossipIntervalSeconds: number, hint: number): number {
   return Math.max(
     3 * disconnectedStaleSeconds(gossipIntervalSeconds, hint),
@@ -25,8 +34,8 @@ export function silentStaleSeconds(gossipIntervalSeconds: number, hint: number):
 }
 
 /**
- * Longest time from one status to the next, ms, towards a node with these extensions, which gets one after each change too. Undefined: it gets one
- * every round.
+ * Longest time from one status to the next, ms, towards a node with these extensions, which gets
+ * one after each change too. Undefined: it gets one every round.
  */
 export function statusRefreshMs(extensions: Iterable<string>): number | undefined {
   let refreshMs: number | undefined

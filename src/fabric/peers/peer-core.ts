@@ -1,6 +1,7 @@
 /**
- * The common part of accepted and dialed links: adding them, processing the statuses of peers, passing on their frames, and removing them again.
- * Everything else of this room builds on this state.
+ * The common part of accepted and dialed links: adding them, processing the statuses of peers,
+ * passing on their frames, and removing them again. Everything else of this room builds on this
+ * state.
  */
 import type { Env } from '../../base/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
@@ -167,7 +168,8 @@ export class PeerCore {
   }
 
   /**
-   * Adds a link to the peer that its first STATUS has identified, or replaces the one of its kind. The state of an old process is removed first.
+   * Adds a link to the peer that its first STATUS has identified, or replaces the one of its kind.
+   * The state of an old process is removed first.
    * @returns whether it is the first link
    */
   register(link: OwnedLink): boolean {

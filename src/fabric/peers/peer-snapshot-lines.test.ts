@@ -6,7 +6,10 @@ import { PeerViews } from './views.ts'
 const SELF = 'ws://self:1'
 const PEER = 'ws://peer:1'
 
-/** Views of a node that knows one peer, which it is not linked to and which has not been heard for so long. */
+/**
+ * Views of a node that knows one peer, which it is not linked to and which has not been heard for
+ * so long.
+ */
 function views(
   status: string,
   ageSeconds: number,

@@ -1,9 +1,12 @@
 /**
- * The other nodes from this node's view: which are linked, which came and went and why, and the last status of each. Also sends frames to them.
+ * The other nodes from this node's view: which are linked, which came and went and why, and the
+ * last status of each. Also sends frames to them.
  *
  *     const peers = new Peers(deps, options)
- *     const inbound = peers.accepted(connection)              // an accepted connection brought a frame that only nodes send
- *     const link = await peers.dialed(connection, nodeId, 'peer_reconcile')   // a connection this node opened
+ *     // an accepted connection brought a frame that only nodes send
+ *     const inbound = peers.accepted(connection)
+ *     // a connection this node opened
+ *     const link = await peers.dialed(connection, nodeId, 'peer_reconcile')
  *     peers.broadcastStatus()                                  // each reconcile round
  */
 import type { Connection } from '../../transport/index.ts'
@@ -58,14 +61,18 @@ export class Peers {
   }
 
   /**
-   * Call with the first frame of an accepted connection that only nodes send, and hand it all such frames from then on.
+   * Call with the first frame of an accepted connection that only nodes send, and hand it all such
+   * frames from then on.
    * @param isTenant whether the connection is a tenant's: then it is a client's
    */
   accepted(connection: Connection, isTenant = false): AcceptedPeer {
     return new AcceptedPeer(this.#core, this.#goodbyes, connection, isTenant)
   }
 
-  /** Takes over a connection this node opened; see {@link DialedConnection}. @throws DialRefused */
+  /**
+   * Takes over a connection this node opened; see {@link DialedConnection}.
+   * @throws DialRefused
+   */
   dialed(connection: Connection, expectedNodeId: string, context: string): Promise<PeerLink> {
     return new DialedConnection(
       this.#core,
@@ -76,7 +83,10 @@ export class Peers {
     ).open()
   }
 
-  /** Reports that a dial of the reconcile loop failed: where every peer should be linked, the node counts as disconnected at once. */
+  /**
+   * Reports that a dial of the reconcile loop failed: where every peer should be linked, the node
+   * counts as disconnected at once.
+   */
   dialFailed(nodeId: string, context: string): void {
     const { deps, directory, links, statuses } = this.#core
     const hint = this.views.targetHint()
@@ -91,7 +101,10 @@ export class Peers {
     }
   }
 
-  /** Call this every reconcile round: sends a STATUS to each peer that needs one. @returns how many were sent */
+  /**
+   * Call this every reconcile round: sends a STATUS to each peer that needs one.
+   * @returns how many were sent
+   */
   broadcastStatus(): number {
     const { deps, departures, env, links } = this.#core
     departures.prune()
@@ -129,12 +142,18 @@ export class Peers {
     return (signature !== status.signature || hasClockStepped) && age >= STATUS_CHANGE_PACE_MS
   }
 
-  /** Calls `listener` when a peer said goodbye, after its entries were removed and before its links are closed. */
+  /**
+   * Calls `listener` when a peer said goodbye, after its entries were removed and before its links
+   * are closed.
+   */
   onDeparture(listener: (event: DepartureEvent) => void): () => void {
     return this.#goodbyes.observe(listener)
   }
 
-  /** Says goodbye to all linked peers and, within the budget, to known nodes without a link. Resolves when all have been sent. */
+  /**
+   * Says goodbye to all linked peers and, within the budget, to known nodes without a link.
+   * Resolves when all have been sent.
+   */
   goodbye(reason: GoodbyeReason): ReturnType<Goodbyes['send']> {
     return this.#goodbyes.send(reason)
   }
@@ -144,7 +163,10 @@ export class Peers {
     this.#core.drop(nodeId, 'dropped', reason)
   }
 
-  /** Says goodbye to all nodes, closes all links, and admits nobody until {@link attach}. Resolves when all have been told. */
+  /**
+   * Says goodbye to all nodes, closes all links, and admits nobody until {@link attach}. Resolves
+   * when all have been told.
+   */
   async detach(): Promise<void> {
     const { admission, links } = this.#core
     admission.isDetached = true
@@ -178,7 +200,10 @@ export class Peers {
     return this.#core.links.get(nodeId)?.accepted?.connection.identity
   }
 
-  /** The node id behind a url it was dialed under; this node's own id when the url led back here; else the url itself. */
+  /**
+   * The node id behind a url it was dialed under; this node's own id when the url led back here;
+   * else the url itself.
+   */
   resolve(url: string): string {
     return this.#core.resolve(url)
   }
@@ -192,7 +217,10 @@ export class Peers {
     return this.#core.statuses.get(nodeId)
   }
 
-  /** Its clock minus this node's, seconds, by its last status; undefined when the status had no time, or the node is not linked. */
+  /**
+   * Its clock minus this node's, seconds, by its last status; undefined when the status had no
+   * time, or the node is not linked.
+   */
   clockOffsetOf(nodeId: string): number | undefined {
     const status = this.statusOf(nodeId)
     return status && this.#core.statuses.clockOffsetSeconds(status)
@@ -204,8 +232,8 @@ export class Peers {
   }
 
   /**
-   * Reports a measured round trip over the link to a node, ms. The side that accepted the link gets no answer to its status, by which it could
-   * measure.
+   * Reports a measured round trip over the link to a node, ms. The side that accepted the link gets
+   * no answer to its status, by which it could measure.
    */
   noteRoundTrip(nodeId: string, ms: number): void {
     this.#core.links.noteRoundTrip(nodeId, ms)

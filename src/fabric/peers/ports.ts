@@ -8,7 +8,10 @@ import type { FederationPolicy } from './federation-decision.ts'
 import type { LinkTableOptions, PeerLink } from './links.ts'
 import type { LocalNode, NodeIdentity } from './status-frame.ts'
 
-/** Receives the frames of one role from identified peers. `text` is undefined when the frame was handed over as an object. */
+/**
+ * Receives the frames of one role from identified peers. `text` is undefined when the frame was
+ * handed over as an object.
+ */
 export type RoleHandler = (
   from: string,
   frame: Frame,
@@ -33,7 +36,10 @@ export interface PeerDials {
   temporary(url: string, timeoutMs: number): Promise<Connection>
   /** The best url to dial a known node at; default: its id. */
   urlOf?(nodeId: string): string
-  /** Makes a link to a node that is known already, whatever a frame claims; resolves when that has ended. Undefined: the node is not known. */
+  /**
+   * Makes a link to a node that is known already, whatever a frame claims; resolves when that has
+   * ended. Undefined: the node is not known.
+   */
   linkKnown?(nodeId: string): Promise<unknown> | undefined
   /** Called at the end of every connection this node opened. */
   closed?(connection: Connection, info: CloseInfo): void
@@ -62,7 +68,10 @@ export interface PeersOptions extends Partial<LinkTableOptions> {
   readonly federation?: FederationPolicy
   /** Links with nodes of foreign clusters require TLS, whichever side dials. */
   readonly foreignTlsRequired?: boolean
-  /** Nodes of foreign clusters must present a verified certificate when they dial; this node dials them over TLS. */
+  /**
+   * Nodes of foreign clusters must present a verified certificate when they dial; this node dials
+   * them over TLS.
+   */
   readonly foreignCertificateRequired?: boolean
   /** Connections accepted from nodes of one foreign cluster in a minute; default: any number. */
   readonly foreignConnectionsPerMinute?: number
@@ -70,11 +79,17 @@ export interface PeersOptions extends Partial<LinkTableOptions> {
   readonly configuredPeers?: number
   /** Their URLs as the operator wrote them. */
   readonly configuredUrls?: readonly string[]
-  /** Announced in STATUS; default: all extensions of this version. Empty: this node behaves like a reference node. */
+  /**
+   * Announced in STATUS; default: all extensions of this version. Empty: this node behaves like a
+   * reference node.
+   */
   readonly extensions?: readonly string[]
   /** Accept as peers only connections that presented a named credential. */
   readonly requirePeerIdentity?: boolean
-  /** With `requirePeerIdentity`: each node has a credential of its own, good for one node id at a time. Default true. */
+  /**
+   * With `requirePeerIdentity`: each node has a credential of its own, good for one node id at a
+   * time. Default true.
+   */
   readonly credentialPerNode?: boolean
 }
 

@@ -1,4 +1,7 @@
-/** The STATUS that this node sends its peers: its identity, load and functions. One frame serves every peer of a round. */
+/**
+ * The STATUS that this node sends its peers: its identity, load and functions. One frame serves
+ * every peer of a round.
+ */
 import type { Clock, Env } from '../../base/index.ts'
 import { encodeServerFrame, float, OutboundFrame, type StatusBody } from '../../wire/index.ts'
 
@@ -37,7 +40,8 @@ export interface AnnouncedFunction {
 
 /**
  * @param peerCount nodes in the directory, this one included
- * @param traffic frames read on links this node dialed, which is what the metrics of a STATUS have always counted
+ * @param traffic frames read on links this node dialed, which is what the metrics of a STATUS have
+ *   always counted
  */
 export function statusBody(
   identity: StatusIdentity,
@@ -73,12 +77,17 @@ export function statusBody(
   }
 }
 
-/** The wall clock less the monotonic one, s: it stays the same until somebody sets the wall clock. */
+/**
+ * The wall clock less the monotonic one, s: it stays the same until somebody sets the wall clock.
+ */
 export function clockOffsetOf(clock: Clock): number {
   return clock.wall() - clock.monotonic() / 1000
 }
 
-/** The parts of a status whose changes are sent at once, also to nodes that get none every round. Functions spread with the catalog instead. */
+/**
+ * The parts of a status whose changes are sent at once, also to nodes that get none every round.
+ * Functions spread with the catalog instead.
+ */
 export function statusSignature(local: LocalNode): string {
   return JSON.stringify([
     local.activeClients(),

@@ -1,9 +1,10 @@
 /**
  * The last status of every peer, and the process behind each url.
  *
- * Ages are counted from reception by the monotonic clock; the time stamp a peer sent is only displayed. When the last link to a peer ends, its
- * status becomes a synthetic `disconnected` one that keeps the last known functions and resources. Few statuses are kept of peers that are neither
- * linked nor in the directory, whatever names a stranger may invent.
+ * Ages are counted from reception by the monotonic clock; the time stamp a peer sent is only
+ * displayed. When the last link to a peer ends, its status becomes a synthetic `disconnected` one
+ * that keeps the last known functions and resources. Few statuses are kept of peers that are
+ * neither linked nor in the directory, whatever names a stranger may invent.
  */
 import type { Clock } from '../../base/index.ts'
 import type { StatusBody } from '../../wire/index.ts'
@@ -23,7 +24,10 @@ export interface PeerStatus {
   readonly locs: readonly string[]
   readonly advertised_urls: readonly string[]
   readonly metrics: Readonly<Record<string, unknown>>
-  /** URL of the peer's HTTP service; null: it has not announced one. Kept when its links have ended, since such a node can still be asked. */
+  /**
+   * URL of the peer's HTTP service; null: it has not announced one. Kept when its links have ended,
+   * since such a node can still be asked.
+   */
   readonly monitoring_url: string | null
   /** The status had a time, so that the peer's clock can be compared. */
   readonly hasTime: boolean
@@ -69,10 +73,14 @@ export class StatusTable {
     return Math.max(0, this.#clock.monotonic() - sinceMs) / 1000
   }
 
-  /** The peer's clock minus this node's, now, but for the time the status took to arrive; undefined when the status had no time. */
+  /**
+   * The peer's clock minus this node's, now, but for the time the status took to arrive; undefined
+   * when the status had no time.
+   */
   clockOffsetSeconds({ sinceMs, hasTime, timestamp }: PeerStatus): number | undefined {
     if (!hasTime) return undefined
-    // The present time of its clock, computed with this node's monotonic clock: both wall clocks may have been set since.
+    // The present time of its clock, computed with this node's monotonic clock: both wall clocks
+    // may have been set since.
     return timestamp + (this.#clock.monotonic() - sinceMs) / 1000 - this.#clock.wall()
   }
 

@@ -1,5 +1,6 @@
 /**
- * The clients' view of the other nodes: `list_peers`, `cluster_map`. If a known node is left out, there is a typed reason.
+ * The clients' view of the other nodes: `list_peers`, `cluster_map`. If a known node is left out,
+ * there is a typed reason.
  *
  * Floats are marked, so that they print as floats.
  */
@@ -100,7 +101,8 @@ export class PeerViews {
   }
 
   /**
-   * `scope` is the least distance: `region` leaves out the own cluster, `global` all but other regions; `zone` lists the own cluster only.
+   * `scope` is the least distance: `region` leaves out the own cluster, `global` all but other
+   * regions; `zone` lists the own cluster only.
    * @param isShown which functions the caller may see; default: all
    * @throws QueryError for an unknown scope
    */
@@ -234,7 +236,9 @@ export class PeerViews {
     return state === 'left' ? 'membership_left' : undefined
   }
 
-  /** A peer without a link and with an old status. A peer with a link is never hidden for its age. */
+  /**
+   * A peer without a link and with an old status. A peer with a link is never hidden for its age.
+   */
   #whyStale(
     { node_id: nodeId }: NodeEntry,
     hint: number,
@@ -355,7 +359,10 @@ export class PeerViews {
     }
   }
 
-  /** The last status of a peer. That the own link to it ended does not count while other nodes find it alive. */
+  /**
+   * The last status of a peer. That the own link to it ended does not count while other nodes find
+   * it alive.
+   */
   #statusOf(nodeId: string): PeerStatus | undefined {
     const { deps, statuses } = this.#core
     const status = statuses.get(nodeId)

@@ -1,8 +1,10 @@
 /**
- * Headers of a fabric message on its way: the nodes and clusters it has passed, and the hops it may take.
+ * Headers of a fabric message on its way: the nodes and clusters it has passed, and the hops it may
+ * take.
  *
- * If a node is in the path, it has had the message and does not pass it on. The budget limits the length of the path and is never decremented; the
- * smaller of the message's and this node's limit counts.
+ * If a node is in the path, it has had the message and does not pass it on. The budget limits the
+ * length of the path and is never decremented; the smaller of the message's and this node's limit
+ * counts.
  */
 import { type FabricHeaders, RawJson } from '../../wire/index.ts'
 

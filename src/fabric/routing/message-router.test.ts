@@ -24,7 +24,10 @@ const CLUSTERS: Readonly<Record<string, string>> = {
   [FAR]: 'away',
 }
 
-/** A node of the cluster `home`, linked to NEAR and PYTHON of its own cluster, and to FAR of `away`. The cluster `shut` is not allowed. */
+/**
+ * A node of the cluster `home`, linked to NEAR and PYTHON of its own cluster, and to FAR of `away`.
+ * The cluster `shut` is not allowed.
+ */
 function setUp() {
   const lines: string[] = []
   const linked = new Set([NEAR, PYTHON, FAR])

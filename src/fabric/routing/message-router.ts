@@ -1,8 +1,9 @@
 /**
  * Messages of systems from node to node: over the link between two, or by way of others.
  *
- * Each node passes on what is for another one, whether it has the system or not. A message ends where it was before, where it has no hops left, and where
- * no way leads on. Each end is counted by its reason and logged. Nothing is repeated: systems do that.
+ * Each node passes on what is for another one, whether it has the system or not. A message ends
+ * where it was before, where it has no hops left, and where no way leads on. Each end is counted by
+ * its reason and logged. Nothing is repeated: systems do that.
  */
 import { comparableNodeUrl, type Env, type LogScope } from '../../base/index.ts'
 import { logOncePer } from '../../telemetry/index.ts'
@@ -31,7 +32,10 @@ export interface MessageRouterDeps {
   clusterOf(nodeId: string): string | undefined
   /** Whether messages may go to a cluster. */
   allowsCluster(clusterId: string): boolean
-  /** The neighbour that leads to a node, or to any of a cluster, none of `visited`; undefined: there is none. */
+  /**
+   * The neighbour that leads to a node, or to any of a cluster, none of `visited`; undefined: there
+   * is none.
+   */
   nextHop(target: string, visited: readonly string[], clusterId?: string): string | undefined
   /** A message for a cluster had no hops left. */
   outOfHops(clusterId: string, message: FabricMessage): void
@@ -95,7 +99,8 @@ export class MessageRouter {
 
   /**
    * Sends a message that sets out here.
-   * @param via the neighbour to try when there is no link to the node: an answer may go back the way that its question came
+   * @param via the neighbour to try when there is no link to the node: an answer may go back the
+   *   way that its question came
    * @returns the neighbour it went to; undefined: it did not leave
    */
   send(message: SystemMessage, to: Destination, via?: string): string | undefined {
@@ -122,7 +127,10 @@ export class MessageRouter {
     return hop
   }
 
-  /** Whether a message that came in is for this node. If not, it is passed on. @param scan of the text it came as */
+  /**
+   * Whether a message that came in is for this node. If not, it is passed on.
+   * @param scan of the text it came as
+   */
   receive(from: string, message: FabricMessage, scan: FabricScan | undefined): boolean {
     const { metadata, routing_path, target_cluster: cluster } = message.headers
     const node = metadata.text === this.#ownMetadata ? this.#nodeId : addresseeOf(message, scan)
@@ -138,7 +146,10 @@ export class MessageRouter {
     return false
   }
 
-  /** What a message says. Undefined: it can not be used, which is counted, and logged once a minute for each sender. */
+  /**
+   * What a message says. Undefined: it can not be used, which is counted, and logged once a minute
+   * for each sender.
+   */
   read<P>(message: FabricMessage, payloads: PayloadCodec<P>): P | undefined {
     const result = payloads.decode(message.payload, this.#deps.env.clock.wall())
     if ('payload' in result) return result.payload
@@ -152,7 +163,10 @@ export class MessageRouter {
     return undefined
   }
 
-  /** Passes on a message that came in for this node or cluster, but that another node has to answer. False: it ends here. */
+  /**
+   * Passes on a message that came in for this node or cluster, but that another node has to answer.
+   * False: it ends here.
+   */
   passOn(
     from: string,
     message: FabricMessage,

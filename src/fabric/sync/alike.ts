@@ -1,9 +1,11 @@
 /**
  * Functions that nodes have in common are not repeated in every record.
  *
- * Most nodes of a fabric offer the same functions: those that every node has, and those of their program. A node that asks for records names the
- * state of the answering node's own record that it has. The answer then refers to the functions of that record, the model, by their position, and adds
- * only what differs: the owner, the version and the time. A record of a few kilobytes instead of twenty is printed, sent and read.
+ * Most nodes of a fabric offer the same functions: those that every node has, and those of their
+ * program. A node that asks for records names the state of the answering node's own record that it
+ * has. The answer then refers to the functions of that record, the model, by their position, and
+ * adds only what differs: the owner, the version and the time. A record of a few kilobytes instead
+ * of twenty is printed, sent and read.
  */
 import type { FunctionEntry, SyncSentModel, SyncState } from '../../wire/index.ts'
 import type { Catalog } from '../catalog/catalog-api.ts'
@@ -111,7 +113,8 @@ export function alikeCount({ alike = [] }: Pick<SyncState, 'alike'>): number {
 }
 
 /**
- * The record as its owner announced it; undefined when it refers to anything but the sender's record as it is here.
+ * The record as its owner announced it; undefined when it refers to anything but the sender's
+ * record as it is here.
  *
  * @param named the state that the message refers to
  */

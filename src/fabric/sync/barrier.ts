@@ -1,9 +1,11 @@
 /**
- * A synchronisation barrier with the linked nodes: they get everything that this node has announced, and it gets everything that they have. A client
- * that changed something here may use any of them next, and one that changed something there may use this node.
+ * A synchronisation barrier with the linked nodes: they get everything that this node has
+ * announced, and it gets everything that they have. A client that changed something here may use
+ * any of them next, and one that changed something there may use this node.
  *
- * Otherwise changes spread at their own pace. Here the own ones are sent to every linked node, and each is asked for its record from before its latest
- * change, so that there is something to answer. Links keep the order of their frames: with the answer it is certain that both have arrived.
+ * Otherwise changes spread at their own pace. Here the own ones are sent to every linked node, and
+ * each is asked for its record from before its latest change, so that there is something to answer.
+ * Links keep the order of their frames: with the answer it is certain that both have arrived.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { SyncState } from '../../wire/index.ts'
@@ -12,7 +14,10 @@ import { BARRIER_PAUSE_MS, BARRIER_TIMEOUT_MS } from './constants.ts'
 export interface BarrierDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
   peers(): readonly string[]
-  /** Sends the own news to a node and asks for its record. @returns the version after which the answer starts; undefined: not sent */
+  /**
+   * Sends the own news to a node and asks for its record.
+   * @returns the version after which the answer starts; undefined: not sent
+   */
   ask(peer: string): number | undefined
 }
 
@@ -35,7 +40,10 @@ export class Barrier {
     this.#deps = deps
   }
 
-  /** Resolves when this node is level with those linked now, or some have not answered in time. Undefined: no node is linked. */
+  /**
+   * Resolves when this node is level with those linked now, or some have not answered in time.
+   * Undefined: no node is linked.
+   */
   wait(): Promise<void> | undefined {
     if (this.#deps.peers().length === 0) return undefined
     if (this.#next !== undefined) return this.#next.done
@@ -56,7 +64,8 @@ export class Barrier {
   ): void {
     if (node_id !== peer || this.#current === undefined) return
     const isWhole = whole === undefined || version >= whole
-    // A change that the peer sent by itself may cross this request: it starts later, from the state of this node.
+    // A change that the peer sent by itself may cross this request: it starts later, from the state
+    // of this node.
     if (isWhole && since <= (this.#current.waiting.get(peer) ?? -1)) this.lost(peer)
   }
 

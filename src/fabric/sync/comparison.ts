@@ -1,8 +1,8 @@
 /**
  * Compares catalogs with one peer after another (anti-entropy): finds what rumors missed.
  *
- * A digest shows whether two catalogs are equal. If they are not, hashes of buckets narrow the difference down, and only the stamps of the differing
- * buckets are sent.
+ * A digest shows whether two catalogs are equal. If they are not, hashes of buckets narrow the
+ * difference down, and only the stamps of the differing buckets are sent.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { SyncMessageOf, SyncStamp } from '../../wire/index.ts'
@@ -44,7 +44,10 @@ export class Comparison {
     this.#log = deps.env.log.scope('fabric.sync')
   }
 
-  /** Compares with the next peer in turn. @param canWait with the first peer that something else is sent to, unless there was a change */
+  /**
+   * Compares with the next peer in turn.
+   * @param canWait with the first peer that something else is sent to, unless there was a change
+   */
   next(canWait: boolean): void {
     const isDue = this.#isWaiting || this.#hasChanged || !canWait
     this.#isWaiting = canWait
@@ -63,7 +66,10 @@ export class Comparison {
     this.#sendDigest(peer)
   }
 
-  /** Compares with a newly linked peer. One side is enough: if that can not do it, the other compares in its next turn. */
+  /**
+   * Compares with a newly linked peer. One side is enough: if that can not do it, the other
+   * compares in its next turn.
+   */
   meet(peer: string): void {
     if (this.#deps.nodeId < peer) this.#sendDigest(peer)
     else this.#tour = [peer, ...this.#tour.filter((known) => known !== peer)]

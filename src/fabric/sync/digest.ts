@@ -1,8 +1,10 @@
 /**
- * Compares catalogs without sending them: one hash for all records, and one for each of 64 buckets of records.
+ * Compares catalogs without sending them: one hash for all records, and one for each of 64 buckets
+ * of records.
  *
- * The hash of a record covers its owner, epoch and version. Beats are left out, since one is always on its way somewhere. The hashes of records are
- * combined with exclusive or, so that their order does not matter and equal catalogs always agree.
+ * The hash of a record covers its owner, epoch and version. Beats are left out, since one is always
+ * on its way somewhere. The hashes of records are combined with exclusive or, so that their order
+ * does not matter and equal catalogs always agree.
  */
 import { hash64, hex64 } from '../../base/index.ts'
 import type { OwnerStamp } from '../catalog/owner-record.ts'
@@ -22,7 +24,10 @@ interface Share {
   digest: number
 }
 
-/** Repeated digests of one catalog: a record is hashed when it is new or has another version, not for every digest. */
+/**
+ * Repeated digests of one catalog: a record is hashed when it is new or has another version, not
+ * for every digest.
+ */
 export class Digester {
   readonly #shares = new Map<string, Share>()
   #digests = 0

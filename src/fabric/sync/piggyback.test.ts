@@ -10,7 +10,10 @@ import type { SyncFrame } from '../../wire/index.ts'
 
 const BEAT_MS = (LEASE_SECONDS / 4) * 1_000
 
-/** Nodes at rest, which send each other something else once a second, in random order, while `isTalking`. */
+/**
+ * Nodes at rest, which send each other something else once a second, in random order, while
+ * `isTalking`.
+ */
 async function atRest() {
   const state = { isTalking: true, isPiggybacked: false, alone: 0, along: 0 }
   const net = fabric(

@@ -1,8 +1,10 @@
 /**
- * What is not urgent is piggybacked on other frames: beats, and comparisons of catalogs that have not changed.
+ * What is not urgent is piggybacked on other frames: beats, and comparisons of catalogs that have
+ * not changed.
  *
- * A process that sleeps is woken for each frame, and that costs it more than to read another one. Failure detection sends something to a neighbour about
- * once a second, in random order, and gets an answer. Beats that both ends add spread as fast as by themselves, and reach more nodes.
+ * A process that sleeps is woken for each frame, and that costs it more than to read another one.
+ * Failure detection sends something to a neighbour about once a second, in random order, and gets
+ * an answer. Beats that both ends add spread as fast as by themselves, and reach more nodes.
  */
 import type { Clock } from '../../base/index.ts'
 import type { MeshLinks } from '../peers/links.ts'
@@ -36,7 +38,10 @@ export function createPiggyback({
   const isFrequent = (): boolean => clock.monotonic() - lastMs <= ROUND_MS_MAX
 
   return {
-    /** Something is about to be sent to this peer. What waits for that goes first, so that the answer can take it into account. */
+    /**
+     * Something is about to be sent to this peer. What waits for that goes first, so that the
+     * answer can take it into account.
+     */
     sendWaiting(peer: string): void {
       if (!links.has(peer, 'sync/1')) return
       lastMs = clock.monotonic()

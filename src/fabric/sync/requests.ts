@@ -1,7 +1,9 @@
 /**
- * Requested records: at most one request per record, so that each change arrives about once, however many peers announce it.
+ * Requested records: at most one request per record, so that each change arrives about once,
+ * however many peers announce it.
  *
- * If a peer does not answer in time, the next one that announced the same or a newer state is asked.
+ * If a peer does not answer in time, the next one that announced the same or a newer state is
+ * asked.
  */
 import { type Clock, type DeadlineHandle, DeadlineQueue, type Env } from '../../base/index.ts'
 import type { OwnerStamp } from '../catalog/owner-record.ts'
@@ -47,7 +49,10 @@ export class Requests {
     return this.#open.size
   }
 
-  /** Notes that `peer` has the record as of `stamp`. True when it must be asked now, false when another one is being asked. */
+  /**
+   * Notes that `peer` has the record as of `stamp`. True when it must be asked now, false when
+   * another one is being asked.
+   */
   add({ node_id: nodeId, epoch, version }: OwnerStamp, peer: string): boolean {
     const request = { nodeId, peer, epoch, version }
     const known = this.#open.get(nodeId)
@@ -61,7 +66,10 @@ export class Requests {
     return false
   }
 
-  /** A part of the record arrived: the request ends when the announced state is reached, otherwise its timeout starts anew. */
+  /**
+   * A part of the record arrived: the request ends when the announced state is reached, otherwise
+   * its timeout starts anew.
+   */
   arrived(nodeId: string, peer: string, epoch: number, version: number): void {
     const known = this.#open.get(nodeId)
     if (known === undefined) return

@@ -1,4 +1,7 @@
-/** News that waits to be sent: the records, and the peers that need not get it, since they sent it or have it by now. */
+/**
+ * News that waits to be sent: the records, and the peers that need not get it, since they sent it
+ * or have it by now.
+ */
 import type { Clock } from '../../base/index.ts'
 import { RUMORS_MAX } from './constants.ts'
 
@@ -22,7 +25,10 @@ export function createRumors(clock: Pick<Clock, 'monotonic'>) {
     get hasUrgent(): boolean {
       return hasUrgent
     },
-    /** @param peer has it already. @param isUrgent content changed, not only a beat */
+    /**
+     * @param peer has it already.
+     * @param isUrgent content changed, not only a beat
+     */
     note(nodeId: string, peer: string | undefined, isUrgent: boolean): void {
       // Newer than the waiting news: peers that had that do not have this.
       const knownTo = new Set(peer === undefined ? [] : [peer])
@@ -43,7 +49,10 @@ export function createRumors(clock: Pick<Clock, 'monotonic'>) {
       for (const { sinceMs } of waiting.values()) return clock.monotonic() - sinceMs >= ms
       return false
     },
-    /** The records of waiting beats that a peer lacks, which it now gets. A beat that `enough` peers have waits no longer. */
+    /**
+     * The records of waiting beats that a peer lacks, which it now gets. A beat that `enough` peers
+     * have waits no longer.
+     */
     beatsFor(peer: string, enough: number): string[] {
       const lacking: string[] = []
       for (const [nodeId, { isBeat, knownTo }] of waiting) {

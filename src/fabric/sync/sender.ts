@@ -24,7 +24,9 @@ export class SyncSender {
   readonly #links: MeshLinks
   readonly #catalog: Catalog
   readonly sentByKind = zeroOfEachKind()
-  /** `bytes_sent_estimate`: upper estimates, since frames that are not printed have no exact size. */
+  /**
+   * `bytes_sent_estimate`: upper estimates, since frames that are not printed have no exact size.
+   */
   readonly counts = { bytes_sent_estimate: 0, entries_sent: 0, not_delivered: 0 }
 
   constructor(links: MeshLinks, catalog: Catalog) {

@@ -1,4 +1,7 @@
-/** Stamps of records: their order, and their age, which is sent along because the clocks of nodes differ. */
+/**
+ * Stamps of records: their order, and their age, which is sent along because the clocks of nodes
+ * differ.
+ */
 import type { SyncStamp } from '../../wire/index.ts'
 import type { Catalog } from '../catalog/catalog-api.ts'
 import type { OwnerStamp } from '../catalog/owner-record.ts'

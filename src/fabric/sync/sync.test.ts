@@ -238,7 +238,8 @@ describe('rumors', () => {
     offer(a, 'press.start')
     await net.time.advance(900)
     const after = [a, b, c].map(({ sync }) => sync.snapshot().messages_received)
-    // The owner's neighbour gets the record; the next one gets its stamp, fetches it, and sends it to nobody.
+    // The owner's neighbour gets the record; the next one gets its stamp, fetches it, and sends it
+    // to nobody.
     expect(
       after.map((kinds, i) => [
         kinds.state - (before[i]?.state ?? 0),

@@ -1,12 +1,16 @@
 /**
- * Sync: how nodes keep their catalogs equal by comparing and fetching records instead of flooding updates.
+ * Sync: how nodes keep their catalogs equal by comparing and fetching records instead of flooding
+ * updates.
  *
- * Every node owns one record; its stamp (epoch, version, beat) names its state. News of stamps spread as rumors to a few peers at random, and
- * a node that lacks what a stamp promises fetches it once (lazy push: Karp et al., Randomized Rumor Spreading, FOCS 2000; Plumtree, SRDS 2007).
- * What chance misses is found by comparing digests with one peer after the other (anti-entropy: Demers et al., PODC 1987). A change costs
- * each node O(log N) messages and arrives about once; equal catalogs cost a digest per interval.
+ * Every node owns one record; its stamp (epoch, version, beat) names its state. News of stamps
+ * spread as rumors to a few peers at random, and a node that lacks what a stamp promises fetches it
+ * once (lazy push: Karp et al., Randomized Rumor Spreading, FOCS 2000; Plumtree, SRDS 2007). What
+ * chance misses is found by comparing digests with one peer after the other (anti-entropy: Demers
+ * et al., PODC 1987). A change costs each node O(log N) messages and arrives about once; equal
+ * catalogs cost a digest per interval.
  *
- *     const sync = new Sync({ env, nodeId, links, catalog }, { intervalSeconds: 5, leaseSeconds: 120 })
+ *     const sync = new Sync({ env, nodeId, links, catalog },
+ *       { intervalSeconds: 5, leaseSeconds: 120 })
  *     sync.start()
  *     sync.onConnected(peer)                 // once the peer's STATUS was seen
  *     sync.receive(peer, message)            // whatever its link brings
@@ -57,7 +61,10 @@ export interface SyncDeps {
 export interface SyncOptions {
   /** Seconds between two comparisons with a peer. */
   readonly intervalSeconds: number
-  /** Seconds a record lives after its owner's last sign of life; after half of that, other nodes are asked about it. */
+  /**
+   * Seconds a record lives after its owner's last sign of life; after half of that, other nodes are
+   * asked about it.
+   */
   readonly leaseSeconds: number
   /** Shortest time between two rounds of news, ms. Default {@link FLUSH_INTERVAL_MS}. */
   readonly flushIntervalMs?: number
@@ -102,7 +109,10 @@ export class Sync {
     records_received: 0,
     rounds: 0,
     flushes: 0,
-    /** Times this node raised its epoch because another node held a record of it that it did not write. */
+    /**
+     * Times this node raised its epoch because another node held a record of it that it did not
+     * write.
+     */
     refutations: 0,
     gaps: 0,
     stamps_unwanted: 0,
@@ -216,19 +226,25 @@ export class Sync {
   }
 
   /**
-   * Resolves when the linked nodes have everything announced here, and this node has everything they have announced, or some do not answer.
-   * Undefined: there are none.
+   * Resolves when the linked nodes have everything announced here, and this node has everything
+   * they have announced, or some do not answer. Undefined: there are none.
    */
   barrier(): Promise<void> | undefined {
     return this.#phase === 'running' ? this.#barrier.wait() : undefined
   }
 
-  /** Call this before anything else is sent to a peer: what waits for that goes first. See piggyback.ts. */
+  /**
+   * Call this before anything else is sent to a peer: what waits for that goes first. See
+   * piggyback.ts.
+   */
   sendWaiting(peer: string): void {
     if (this.#phase === 'running') this.#piggyback.sendWaiting(peer)
   }
 
-  /** Sends these nodes the stamp of the own record: a sign of life, after which they ask for what they lack. */
+  /**
+   * Sends these nodes the stamp of the own record: a sign of life, after which they ask for what
+   * they lack.
+   */
   sendHeartbeat(peers: readonly string[]): void {
     const own = this.#catalog.ownerStamp(this.#nodeId)
     if (this.#phase !== 'running' || own === undefined) return
@@ -276,7 +292,10 @@ export class Sync {
     this.#cancelFlush ??= timers.after(Math.max(0, dueMs - clock.monotonic()), () => this.#flush())
   }
 
-  /** The own record's stamp while its content was not sent yet. A node that must raise its epoch again and again does not flood the fabric. */
+  /**
+   * The own record's stamp while its content was not sent yet. A node that must raise its epoch
+   * again and again does not flood the fabric.
+   */
   #unsentOwn(): OwnerStamp | undefined {
     const stamp = this.#catalog.ownerStamp(this.#nodeId)
     const sent = this.#sentOwn
@@ -310,7 +329,10 @@ export class Sync {
       this.#sendRumors(rumors, targets, peers.length > this.#fanout)
   }
 
-  /** No other node can have this node's own changes yet, so the content is sent at once instead of the stamp. */
+  /**
+   * No other node can have this node's own changes yet, so the content is sent at once instead of
+   * the stamp.
+   */
   #sendOwn(stamp: OwnerStamp, targets: readonly string[]): void {
     const update = this.#catalog.ownerState(this.#nodeId, this.#sentOwn)
     if (stamp.epoch !== this.#sentOwn?.epoch) this.#epochSentMs = this.#deps.env.clock.monotonic()
@@ -408,7 +430,10 @@ export class Sync {
     }
   }
 
-  /** Requests what is missing here. A peer that compares its catalog also gets the newer stamps of this node. */
+  /**
+   * Requests what is missing here. A peer that compares its catalog also gets the newer stamps of
+   * this node.
+   */
   #receiveStamps(from: string, stamps: readonly SyncStamp[], isComparison: boolean): void {
     const wanted: SyncWish[] = []
     const newer: OwnerStamp[] = []
@@ -564,7 +589,10 @@ export class Sync {
     if (isOwnWanted) this.#noteSent(from)
   }
 
-  /** One side of a barrier. @returns the version after which the answer starts; undefined: not sent */
+  /**
+   * One side of a barrier.
+   * @returns the version after which the answer starts; undefined: not sent
+   */
   #sendAndRequest(peer: string): number | undefined {
     this.#deps.commitOwn?.()
     const own = this.#catalog.ownerState(this.#nodeId, this.#sentTo.get(peer))

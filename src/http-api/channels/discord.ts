@@ -1,4 +1,6 @@
-/** Discord, by a channel's webhook (discord.com/developers/docs/resources/webhook#execute-webhook). */
+/**
+ * Discord, by a channel's webhook (discord.com/developers/docs/resources/webhook#execute-webhook).
+ */
 import type { AlertNotification } from '../../telemetry/index.ts'
 import { postingToWebhooks } from './http-post.ts'
 

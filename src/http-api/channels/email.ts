@@ -1,8 +1,9 @@
 /**
  * Mail, in plain text, over SMTP.
  *
- * nodemailer is loaded with the first mail: a node that sends none does not pay for it. Each mail has a connection of its own; at the rate of
- * alerts a kept one would be closed by the server in between.
+ * nodemailer is loaded with the first mail: a node that sends none does not pay for it. Each mail
+ * has a connection of its own; at the rate of alerts a kept one would be closed by the server in
+ * between.
  */
 import { randomUUID } from 'node:crypto'
 import {
@@ -27,7 +28,10 @@ interface Progress {
   readonly refused: string[]
 }
 
-/** How far notifications have come that are tried more than once: who has got a mail gets no second one. */
+/**
+ * How far notifications have come that are tried more than once: who has got a mail gets no second
+ * one.
+ */
 const progress = new WeakMap<AlertNotification, Progress>()
 
 export const emailBackend: AlertBackend = {
@@ -108,8 +112,8 @@ function recipientsOf({ recipients, recipient }: ChannelConfig): readonly string
 const IMPLICIT_TLS_PORT = 465
 
 /**
- * `use_ssl`: encrypted from the start, as port 465 is unless the channel says otherwise. `use_tls`: STARTTLS, and no mail when the server can not.
- * Neither: in the clear.
+ * `use_ssl`: encrypted from the start, as port 465 is unless the channel says otherwise. `use_tls`:
+ * STARTTLS, and no mail when the server can not. Neither: in the clear.
  */
 function transportOptions(config: ChannelConfig) {
   const { smtp_server, smtp_port, username, password, use_tls, use_ssl, timeout } = config
@@ -131,7 +135,10 @@ function transportOptions(config: ChannelConfig) {
   }
 }
 
-/** Without a reply of the server it is the network's fault; 4xx is SMTP's "try again later" (RFC 5321, 4.2.1). */
+/**
+ * Without a reply of the server it is the network's fault; 4xx is SMTP's "try again later" (RFC
+ * 5321, 4.2.1).
+ */
 function failure(error: unknown): DeliveryOutcome {
   const { message, code, responseCode } = error as Error & { code?: string; responseCode?: number }
   const isNetwork = responseCode === undefined && NETWORK_CODES.has(code ?? '')

@@ -1,13 +1,17 @@
 /**
  * A file with one line of JSON for each notification.
  *
- * It is opened anew for each, so that it may be moved away at any time, as log rotation does; keeping it short is that one's business.
+ * It is opened anew for each, so that it may be moved away at any time, as log rotation does;
+ * keeping it short is that one's business.
  */
 import { constants } from 'node:fs'
 import { appendFile } from 'node:fs/promises'
 import { type AlertBackend, type AlertNotification, refused } from '../../telemetry/index.ts'
 
-/** As `a`, but a pipe that nobody reads fails at once: waiting for its reader would take a thread away from the whole process. */
+/**
+ * As `a`, but a pipe that nobody reads fails at once: waiting for its reader would take a thread
+ * away from the whole process.
+ */
 const APPENDING =
   constants.O_APPEND | constants.O_CREAT | constants.O_WRONLY | (constants.O_NONBLOCK ?? 0)
 

@@ -1,7 +1,8 @@
 /**
  * One JSON document posted to a URL: what all backends that speak HTTP share.
  *
- * Redirects are not followed: a POST that is redirected loses its body on the way, and would be reported as delivered.
+ * Redirects are not followed: a POST that is redirected loses its body on the way, and would be
+ * reported as delivered.
  */
 import {
   type AlertBackend,
@@ -23,10 +24,16 @@ export interface HttpPost {
   readonly isSuccess?: (status: number) => boolean
 }
 
-/** Refusals that pass by themselves: the server waited in vain, or was asked too much (RFC 9110, RFC 6585). */
+/**
+ * Refusals that pass by themselves: the server waited in vain, or was asked too much (RFC 9110, RFC
+ * 6585).
+ */
 const PASSING: ReadonlySet<number> = new Set([408, 425, 429])
 
-/** Fails by an outcome, never by throwing. Network errors, 5xx, 429 and aborts are worth another try. */
+/**
+ * Fails by an outcome, never by throwing. Network errors, 5xx, 429 and aborts are worth another
+ * try.
+ */
 export async function postJson(
   { url, document, headers, isSuccess = (status) => status < 300 }: HttpPost,
   signal: AbortSignal,
@@ -71,7 +78,10 @@ export async function postJson(
   }
 }
 
-/** `Retry-After` in seconds or as a date (RFC 9110, 10.2.3). The date is by the server's clock, and so is what it is compared with. */
+/**
+ * `Retry-After` in seconds or as a date (RFC 9110, 10.2.3). The date is by the server's clock, and
+ * so is what it is compared with.
+ */
 function retryAfterMs(headers: Headers): number | undefined {
   const given = headers.get('retry-after')?.trim() ?? ''
   if (/^\d+(?:\.\d+)?$/.test(given)) return Number(given) * 1000

@@ -1,5 +1,6 @@
 /**
- * Alert channels: how a notification reaches a person. One file for each kind of place; the notifier of telemetry decides what goes where.
+ * Alert channels: how a notification reaches a person. One file for each kind of place; the
+ * notifier of telemetry decides what goes where.
  */
 import type { AlertBackend, AlertBackendName } from '../../telemetry/index.ts'
 import { createConsoleBackend } from './console.ts'

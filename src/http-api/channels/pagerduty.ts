@@ -1,8 +1,9 @@
 /**
  * PagerDuty, by its Events API v2 (developer.pagerduty.com/docs/events-api-v2-overview).
  *
- * An alert opens an incident under its own id and that of its node. A repeated alert is the same incident, and resolving it does not resolve the
- * incident of another node. Reports of several nodes about the same node are one incident.
+ * An alert opens an incident under its own id and that of its node. A repeated alert is the same
+ * incident, and resolving it does not resolve the incident of another node. Reports of several
+ * nodes about the same node are one incident.
  */
 import { createHash } from 'node:crypto'
 import { printable } from '../../base/index.ts'

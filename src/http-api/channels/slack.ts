@@ -1,4 +1,7 @@
-/** Slack, by an incoming webhook (docs.slack.dev/messaging/sending-messages-using-incoming-webhooks). */
+/**
+ * Slack, by an incoming webhook
+ * (docs.slack.dev/messaging/sending-messages-using-incoming-webhooks).
+ */
 
 import { parsedObject } from '../../base/index.ts'
 import { type AlertNotification, textFor } from '../../telemetry/index.ts'
@@ -10,7 +13,10 @@ export const slackBackend = postingToWebhooks((notification) => ({
   isSuccess: (status) => status === 200,
 }))
 
-/** A body that is a JSON object is the message itself; any other is its text. Without a template the alert is an attachment. */
+/**
+ * A body that is a JSON object is the message itself; any other is its text. Without a template the
+ * alert is an attachment.
+ */
 function slackPayload({ alert, body, node, templated }: AlertNotification): unknown {
   if (templated) return parsedObject(body) ?? { text: body }
   return { attachments: [attachment(alert, node)] }

@@ -1,4 +1,7 @@
-/** Webhooks of one's own: the alert's ten fields and the node that sends it as JSON, with its wording where a template gives one. */
+/**
+ * Webhooks of one's own: the alert's ten fields and the node that sends it as JSON, with its
+ * wording where a template gives one.
+ */
 import type { AlertNotification, ChannelConfig } from '../../telemetry/index.ts'
 import { postingToWebhooks } from './http-post.ts'
 

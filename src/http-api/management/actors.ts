@@ -1,9 +1,11 @@
 /**
  * Who asks, and what they may.
  *
- * Programs of this machine read and acknowledge without a token, as long as the service listens for this machine only and the operator allows it.
- * Elsewhere `monitoring_token` is an admin's and `monitoring_read_token` a reader's; persons and programs have tokens of their own (holders.ts). A
- * browser turns its token into a session (sessions.ts): a cookie, which other pages can make it send, and a second secret, which they can not.
+ * Programs of this machine read and acknowledge without a token, as long as the service listens for
+ * this machine only and the operator allows it. Elsewhere `monitoring_token` is an admin's and
+ * `monitoring_read_token` a reader's; persons and programs have tokens of their own (holders.ts). A
+ * browser turns its token into a session (sessions.ts): a cookie, which other pages can make it
+ * send, and a second secret, which they can not.
  */
 
 import { isLoopbackHost, KeyedRateLimiter } from '../../base/index.ts'
@@ -28,7 +30,10 @@ export interface ActorOptions extends SessionDeps {
   readonly localAccess?: boolean
   /** Undefined: nobody has a token of his own. */
   readonly findHolder?: FindHolder | undefined
-  /** What operators may change of nodes, besides acknowledging. {@link ADMINISTER} among it is for admins. */
+  /**
+   * What operators may change of nodes, besides acknowledging. {@link ADMINISTER} among it is for
+   * admins.
+   */
   readonly operatorPermissions: readonly string[]
 }
 
@@ -42,7 +47,10 @@ const OPERATOR_PERMISSIONS = ['read', 'read_changes', 'acknowledge'] as const
 /** Wrong tokens that one address can show in a minute. */
 const FAILURES_PER_MINUTE = 10
 const ADDRESSES_MAX = 10_000
-/** A token this long can not be found by trying, so that limit does not hold for it. Signed tokens are longer. */
+/**
+ * A token this long can not be found by trying, so that limit does not hold for it. Signed tokens
+ * are longer.
+ */
 const UNGUESSABLE_CHARACTERS = 32
 
 export class Actors {
@@ -60,7 +68,10 @@ export class Actors {
   readonly #readers: Secret
   readonly #sessions: Sessions
   readonly #codes: SignInCodes
-  /** Pages that may change something or use a session: not all of them where `*` lets all pages read. */
+  /**
+   * Pages that may change something or use a session: not all of them where `*` lets all pages
+   * read.
+   */
   readonly #trustedOrigins: readonly string[]
   readonly #failures: KeyedRateLimiter
   readonly #permissions: Readonly<Record<ManagementRole, readonly string[]>>
@@ -132,7 +143,11 @@ export class Actors {
     return this.#nobody
   }
 
-  /** Turns a token into a session. @returns the actor, and the cookie to set. @throws RequestRefusal */
+  /**
+   * Turns a token into a session.
+   * @returns the actor, and the cookie to set.
+   * @throws RequestRefusal
+   */
   async signIn(
     shown: string,
     credentials: Credentials,
@@ -156,13 +171,19 @@ export class Actors {
     })
   }
 
-  /** A code for the token shown, with which a browser can sign in once. @throws RequestRefusal */
+  /**
+   * A code for the token shown, with which a browser can sign in once.
+   * @throws RequestRefusal
+   */
   codeFor(credentials: Credentials): ReturnType<SignInCodes['issue']> {
     this.#refuseWithoutToken()
     return this.#codes.issue(this.#holderOf(bearerOf(credentials.authorization), credentials))
   }
 
-  /** Turns a code into a session. Undefined: it was used, or is too old. @throws RequestRefusal */
+  /**
+   * Turns a code into a session. Undefined: it was used, or is too old.
+   * @throws RequestRefusal
+   */
   enter(
     code: string,
     credentials: Credentials,
@@ -171,7 +192,10 @@ export class Actors {
     return holder && this.#sessions.open(holder, credentials)
   }
 
-  /** Ends the session, if there is one. @returns the cookie to set */
+  /**
+   * Ends the session, if there is one.
+   * @returns the cookie to set
+   */
   signOut(credentials: Credentials): string {
     return this.#sessions.end(credentials)
   }
@@ -183,8 +207,9 @@ export class Actors {
   }
 
   /**
-   * After too many wrong tokens, an address gets the same answer for a right one, so that nobody can try many. Behind a proxy all visitors have
-   * one address: a long token is therefore admitted even then, or any visitor could lock the operators out.
+   * After too many wrong tokens, an address gets the same answer for a right one, so that nobody
+   * can try many. Behind a proxy all visitors have one address: a long token is therefore admitted
+   * even then, or any visitor could lock the operators out.
    */
   #holderOf(
     shown: string | undefined,
@@ -200,7 +225,8 @@ export class Actors {
       )
     }
     if (holder !== undefined && 'role' in holder) return this.#actorOf(holder, address)
-    // Nobody guesses a token that was valid once: it must not keep out others who come through the same proxy.
+    // Nobody guesses a token that was valid once: it must not keep out others who come through the
+    // same proxy.
     if (holder !== undefined) throw new RequestRefusal(401, holder.refusal)
     this.#failures.tryTake(address)
     throw new RequestRefusal(
@@ -213,7 +239,8 @@ export class Actors {
     const { isValid, name, role } = holder
     return {
       name,
-      // As in release 0.2.0, whose programs may ask for this word. The permissions say that it may do more.
+      // As in release 0.2.0, whose programs may ask for this word. The permissions say that it may
+      // do more.
       role: holder === OPERATORS ? 'operator' : role,
       permissions: this.#permissions[role],
       csrfToken: null,
@@ -222,7 +249,10 @@ export class Actors {
     }
   }
 
-  /** Browsers name the page's origin with every change, and with whatever pages of other origins ask. */
+  /**
+   * Browsers name the page's origin with every change, and with whatever pages of other origins
+   * ask.
+   */
   #refuseOtherPage({ host: asked, origin }: Credentials): void {
     if (
       origin === undefined ||
@@ -257,7 +287,10 @@ export class Actors {
   }
 }
 
-/** Spaces are no part of a token. Beside an API key its length says nothing: the holder may be that of the key. */
+/**
+ * Spaces are no part of a token. Beside an API key its length says nothing: the holder may be that
+ * of the key.
+ */
 function isUnguessable(token: string | undefined, apiKey: string | undefined): boolean {
   if (token === undefined || apiKey !== undefined) return false
   return token.length >= UNGUESSABLE_CHARACTERS && !/\s/.test(token)

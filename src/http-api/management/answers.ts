@@ -1,4 +1,7 @@
-/** What every answer below `/mgmt/v1` has in common: its frame, how it is sent, and what a refusal looks like. */
+/**
+ * What every answer below `/mgmt/v1` has in common: its frame, how it is sent, and what a refusal
+ * looks like.
+ */
 import { createHash } from 'node:crypto'
 import { promisify } from 'node:util'
 import zlib from 'node:zlib'
@@ -15,8 +18,8 @@ export interface AnswerDeps {
 }
 
 /**
- * The members of a large answer as parts of its JSON text, in their order. A text of hundreds of kilobytes costs several times as much to make and to
- * copy as its parts.
+ * The members of a large answer as parts of its JSON text, in their order. A text of hundreds of
+ * kilobytes costs several times as much to make and to copy as its parts.
  */
 export class LargeMembers {
   readonly parts: readonly (string | Buffer)[]
@@ -30,8 +33,9 @@ export class LargeMembers {
 /** Below this a compressed answer takes as many packets as the plain one. */
 const COMPRESSED_FROM = 1_400
 /**
- * In the order of preference, each with what takes least time for the list of nodes; a small window takes least memory, too. They are looked up when
- * needed: a Node.js that is too old, and says so, has only one of them.
+ * In the order of preference, each with what takes least time for the list of nodes; a small window
+ * takes least memory, too. They are looked up when needed: a Node.js that is too old, and says so,
+ * has only one of them.
  */
 const ENCODINGS = [
   {
@@ -74,7 +78,8 @@ export async function sendAnswer(
   }
   const text = JSON.stringify(members)
   const tag = `W/"${createHash('sha1').update(text).digest('base64url')}"`
-  // Browsers must not store it: they would show the age of what is unchanged as that of the whole answer. Programs that remember the tag may.
+  // Browsers must not store it: they would show the age of what is unchanged as that of the whole
+  // answer. Programs that remember the tag may.
   reply.headers({ 'X-Request-Id': id, 'Cache-Control': 'no-store', ETag: tag })
   if (request.headers['if-none-match'] === tag) return reply.code(304).send()
   return sendText(

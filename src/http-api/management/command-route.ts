@@ -5,7 +5,9 @@ import { RequestRefusal } from '../errors.ts'
 import type { ManagementRoute } from './route.ts'
 import type { ManagementCommand } from './views.ts'
 
-/** For what people do about problems. It changes no node, so it needs no `mgmt_enabled`, and no TLS. */
+/**
+ * For what people do about problems. It changes no node, so it needs no `mgmt_enabled`, and no TLS.
+ */
 export const ACKNOWLEDGE: ActionPermission = 'acknowledge'
 
 export function commandRoute(

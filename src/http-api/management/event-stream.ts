@@ -1,9 +1,9 @@
 /**
  * `GET /mgmt/v1/events`: what happens, as server-sent events.
  *
- * A reader that was away names the last event it has, and gets those since; where some are lost it gets a `gap`, and reads everything anew. So
- * does one that reads too slowly: what it has not taken is dropped, and the node's memory is safe. Each event is written as text once, however
- * many read.
+ * A reader that was away names the last event it has, and gets those since; where some are lost it
+ * gets a `gap`, and reads everything anew. So does one that reads too slowly: what it has not taken
+ * is dropped, and the node's memory is safe. Each event is written as text once, however many read.
  */
 import type { ServerResponse } from 'node:http'
 import type { Cancel, Env } from '../../base/index.ts'

@@ -1,8 +1,9 @@
 /**
  * The dashboard and its API below a path of another web server.
  *
- * That server is public, and behind a proxy every visitor seems to be on this machine. So every request needs a token or a session here, whatever
- * `monitoring_local_access` and `monitoring_require_token` say.
+ * That server is public, and behind a proxy every visitor seems to be on this machine. So every
+ * request needs a token or a session here, whatever `monitoring_local_access` and
+ * `monitoring_require_token` say.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createAccess } from '../access.ts'

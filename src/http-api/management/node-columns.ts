@@ -1,10 +1,14 @@
 /**
- * The list of nodes as columns, as JSON text. From one second to the next a few nodes have new numbers, and none another name: only columns that have
- * changed are written anew, and whoever asks within the same second gets what is there.
+ * The list of nodes as columns, as JSON text. From one second to the next a few nodes have new
+ * numbers, and none another name: only columns that have changed are written anew, and whoever asks
+ * within the same second gets what is there.
  */
 import { type NodeRow, nodeRow } from '../../wire/index.ts'
 
-/** @param rows the same list for as long as nothing has changed @returns an object, by the names of the members */
+/**
+ * @param rows the same list for as long as nothing has changed
+ * @returns an object, by the names of the members
+ */
 export type NodeColumnsText = (rows: readonly NodeRow[]) => Buffer
 
 interface Column {

@@ -1,4 +1,7 @@
-/** `/ui/…`: the dashboard's files. They hold nothing of the node, so anybody may have them; what they show, they ask for themselves. */
+/**
+ * `/ui/…`: the dashboard's files. They hold nothing of the node, so anybody may have them; what
+ * they show, they ask for themselves.
+ */
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
@@ -26,7 +29,10 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
   '.webmanifest': 'application/manifest+json',
 }
-/** Scripts and styles of the node's own files only, so that no name that another node made up can become one. */
+/**
+ * Scripts and styles of the node's own files only, so that no name that another node made up can
+ * become one.
+ */
 const CONTENT_POLICY = [
   "default-src 'none'",
   ...[
@@ -108,7 +114,10 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
 /** Below the folder, and none of the hidden ones. */
 const FILE_NAME = /^(?:[\w-][\w.-]*\/)*[\w-][\w.-]*$/
 
-/** The start of an address in index.html. Scripts and styles find the other files from their own place. */
+/**
+ * The start of an address in index.html. Scripts and styles find the other files from their own
+ * place.
+ */
 const ADDRESS = /="(?=\/(?:ui|mgmt)\/)/g
 
 /** @param prefix is put before each {@link ADDRESS} */

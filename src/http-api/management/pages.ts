@@ -1,5 +1,6 @@
 /**
- * Lists in pages. A cursor names the key of the last row shown, so that the next page goes on from there, whatever has come or gone since.
+ * Lists in pages. A cursor names the key of the last row shown, so that the next page goes on from
+ * there, whatever has come or gone since.
  */
 import type { ManagementPage } from '../../wire/index.ts'
 import { RequestRefusal } from '../errors.ts'
@@ -32,7 +33,11 @@ export function pageOf<T>(
   return { rows: shown, page: pageAfter(limit, rows.length, isLast ? null : keyOf(last)) }
 }
 
-/** For rows that are chosen where they are. @returns `after`: the key of the last one shown; empty: from the first on. @throws RequestRefusal 400 */
+/**
+ * For rows that are chosen where they are.
+ * @returns `after`: the key of the last one shown; empty: from the first on.
+ * @throws RequestRefusal 400
+ */
 export function askedPage(
   request: Pick<MonitorRequest, 'query'>,
   limitMax: number,

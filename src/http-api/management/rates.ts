@@ -1,4 +1,7 @@
-/** How much one actor may ask for, so that a script that runs wild does not take the node's time from all others. */
+/**
+ * How much one actor may ask for, so that a script that runs wild does not take the node's time
+ * from all others.
+ */
 import { type Clock, KeyedRateLimiter } from '../../base/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { Actor } from './actor.ts'
@@ -46,7 +49,11 @@ export function createRates(clock: Pick<Clock, 'monotonic'>) {
         rate.waitMs(key, cost),
       )
     },
-    /** Counts one more open stream. @returns how to count it no more. @throws TooManyRequests */
+    /**
+     * Counts one more open stream.
+     * @returns how to count it no more.
+     * @throws TooManyRequests
+     */
     openStream({ key }: Pick<Actor, 'key'>): () => void {
       const open = streams.get(key) ?? 0
       const most = key === '' ? STREAMS_MAX * ACTORS_OF_THIS_MACHINE : STREAMS_MAX

@@ -26,7 +26,10 @@ export interface ManagementRoute
   readonly permission: string | null
   /** Called when an actor asks who has not got the permission. */
   denied?(order: Pick<ManagementOrder, 'actor' | 'address' | 'params'>, why: string): void
-  /** The members of the answer beside `request_id` and `observed_at`, or a {@link TextAnswer}. @throws RequestRefusal */
+  /**
+   * The members of the answer beside `request_id` and `observed_at`, or a {@link TextAnswer}.
+   * @throws RequestRefusal
+   */
   reply(request: ManagementRequest): object | Promise<object>
 }
 
@@ -49,7 +52,10 @@ export function queryTexts({ query }: Asked, name: string): readonly string[] {
   )
 }
 
-/** The same, of which each must be one of `known`. @throws RequestRefusal 400 */
+/**
+ * The same, of which each must be one of `known`.
+ * @throws RequestRefusal 400
+ */
 export function queryWords<T extends string>(
   request: Asked,
   name: string,
@@ -67,7 +73,10 @@ export function queryWords<T extends string>(
   return given as readonly T[]
 }
 
-/** A query parameter that is a number of 0 or more. @throws RequestRefusal 400 */
+/**
+ * A query parameter that is a number of 0 or more.
+ * @throws RequestRefusal 400
+ */
 export function queryNumber(request: Asked, name: string): number | undefined {
   const [given] = queryTexts(request, name)
   if (given === undefined) return undefined

@@ -1,8 +1,10 @@
 /**
- * The management API at `/mgmt/v1`, and the dashboard that uses it at `/ui/`: the fabric as this node knows it.
+ * The management API at `/mgmt/v1`, and the dashboard that uses it at `/ui/`: the fabric as this
+ * node knows it.
  *
- * actors.ts says who may ask, routes/ what is answered, event-stream.ts how events are sent. What changes a node is offered by the node
- * ({@link ManagementViews.commands}) and served here where `mgmt_enabled` is set.
+ * actors.ts says who may ask, routes/ what is answered, event-stream.ts how events are sent. What
+ * changes a node is offered by the node ({@link ManagementViews.commands}) and served here where
+ * `mgmt_enabled` is set.
  */
 import type {
   FastifyError,
@@ -67,7 +69,10 @@ export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operato
 const FAILURE_LOG_INTERVAL_MS = 60_000
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENTS_PATH = '/events'
-/** Of operators who may change nodes. Programs of release 0.2.0 look for `drain` before they drain one. */
+/**
+ * Of operators who may change nodes. Programs of release 0.2.0 look for `drain` before they drain
+ * one.
+ */
 const CHANGE_PERMISSIONS: readonly (ActionPermission | 'drain')[] = [
   'operate',
   'administer',
@@ -229,7 +234,10 @@ class ManagementService {
     return { ...credentialsOf(request), holder: this.#options.holders.of(request) }
   }
 
-  /** Who asks, if that is allowed and not too often. @throws RequestRefusal */
+  /**
+   * Who asks, if that is allowed and not too often.
+   * @throws RequestRefusal
+   */
   #admitted(
     credentials: Credentials,
     permission: string,
@@ -287,7 +295,8 @@ class ManagementService {
     const asked = asMonitorRequest(request, reply)
     refuseUnknownParameters(EVENTS, Object.keys(asked.query))
     const mayReadChanges = actor.permissions.includes('read_changes')
-    // A browser that reconnects by itself says it in the header, and repeats the address it began with.
+    // A browser that reconnects by itself says it in the header, and repeats the address it began
+    // with.
     const after =
       String(request.headers['last-event-id'] ?? '') || queryTexts(asked, 'last_event_id')[0]
     const closed = this.#rates.openStream(actor)

@@ -1,6 +1,6 @@
 /**
- * Sessions of browsers: the token is shown once, and a cookie that no script can read stands for it. They end with the process, with
- * their token, or after half a day.
+ * Sessions of browsers: the token is shown once, and a cookie that no script can read stands for
+ * it. They end with the process, with their token, or after half a day.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -11,7 +11,10 @@ import type { Actor, Credentials } from './actor.ts'
 
 export interface SessionDeps {
   readonly clock: Clock
-  /** That the service listens on. Browsers send cookies to all ports of a host, so each node has a name of its own for its. */
+  /**
+   * That the service listens on. Browsers send cookies to all ports of a host, so each node has a
+   * name of its own for its.
+   */
   port(): number
   /** The path that precedes `/mgmt` and `/ui` in the addresses of a browser. Default: none. */
   readonly prefix?: string
@@ -80,7 +83,10 @@ export function createSessions(deps: SessionDeps) {
   }
 
   return {
-    /** Takes up a session that another process has opened, and ends one that it has ended. @param holderOf undefined for a token that is not valid */
+    /**
+     * Takes up a session that another process has opened, and ends one that it has ended.
+     * @param holderOf undefined for a token that is not valid
+     */
     async follow(
       credentials: Pick<Credentials, 'cookie'>,
       holderOf: (token: string) => Promise<Actor | undefined>,

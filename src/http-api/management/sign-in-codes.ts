@@ -1,6 +1,6 @@
 /**
- * Codes that stand for a token once, and for a minute. A command that knows the token opens a browser with one: addresses are kept in histories and
- * logs, where no token belongs.
+ * Codes that stand for a token once, and for a minute. A command that knows the token opens a
+ * browser with one: addresses are kept in histories and logs, where no token belongs.
  */
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/index.ts'

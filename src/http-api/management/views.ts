@@ -1,7 +1,9 @@
 /**
- * What the management API needs to see of a node: the fabric as the node knows it, and questions it can pass on to other nodes.
+ * What the management API needs to see of a node: the fabric as the node knows it, and questions it
+ * can pass on to other nodes.
  *
- * What is known already is returned at once. A promise means that other nodes are asked; it resolves with what came in time.
+ * What is known already is returned at once. A promise means that other nodes are asked; it
+ * resolves with what came in time.
  */
 import type { TSchema } from 'typebox'
 import type { Cancel, LogLevel } from '../../base/index.ts'
@@ -52,13 +54,19 @@ export interface ManagementViews {
   node(nodeId: string): Promise<NodeDetail | undefined>
   /** What tools for finding faults read of a node. Undefined: it does not answer. */
   debug(nodeId: string): Promise<object | undefined>
-  /** The latest lines of its log. Undefined: it is not known, or does not answer. @throws RequestRefusal for whoever may not read them */
+  /**
+   * The latest lines of its log. Undefined: it is not known, or does not answer.
+   * @throws RequestRefusal for whoever may not read them
+   */
   log(nodeId: string, question: NodeLogQuestion): Promise<NodeLog | undefined>
   readonly settings: SettingsViews
   /** By their ids. */
   clusters(): readonly ClusterRow[]
   edges(): readonly ClusterEdge[]
-  /** Undefined: the cluster is not known. @param from a cluster; default: the node's own */
+  /**
+   * Undefined: the cluster is not known.
+   * @param from a cluster; default: the node's own
+   */
   route(from: string | undefined, to: string): Promise<RouteAnswer | undefined>
   /** What nodes report of the links between clusters. Undefined: link-state routing is off. */
   linkState(): LinkStateView | undefined
@@ -75,7 +83,10 @@ export interface ManagementViews {
     name: string,
     limit: number,
   ): Promise<{ readonly rows: readonly MessageRow[]; readonly total: number } | undefined>
-  /** @param asked `after` is the `next` of the answer before. @returns as {@link messages} */
+  /**
+   * @param asked `after` is the `next` of the answer before.
+   * @returns as {@link messages}
+   */
   deadLetters(
     cluster: string,
     name: string,
@@ -106,7 +117,10 @@ export interface ManagementViews {
   audit(since: number, until: number): Promise<Gathered<AuditRecord>>
   /** Signed tokens, as the nodes of this cluster know them; those that expire last come first. */
   tokens(): Promise<Gathered<TokenRow>>
-  /** Those that connected last come first. @throws RequestRefusal for a node that is not known */
+  /**
+   * Those that connected last come first.
+   * @throws RequestRefusal for a node that is not known
+   */
   clients(filter: ClientsFilter): Promise<Gathered<ClientRow> & { readonly connected: number }>
   /** Undefined: the scope names what is not there. */
   timeline(question: TimelineQuestion): Promise<Timeline | undefined>
@@ -120,7 +134,10 @@ export interface ManagementViews {
 }
 
 export interface SettingsViews {
-  /** Undefined: no such node is known. @throws RequestRefusal for one that does not answer, or is of another cluster */
+  /**
+   * Undefined: no such node is known.
+   * @throws RequestRefusal for one that does not answer, or is of another cluster
+   */
   of(nodeId: string): Promise<NodeSettings | undefined>
   /** Between the nodes of this cluster. `unknown`: nodes that do not say. */
   differences(): Promise<{
@@ -140,7 +157,10 @@ export interface ManagementCommand {
   readonly query?: Readonly<Record<string, string>>
   readonly body?: TSchema
   readonly answer?: TSchema
-  /** @returns the members of the answer. @throws RequestRefusal */
+  /**
+   * @returns the members of the answer.
+   * @throws RequestRefusal
+   */
   run(order: ManagementOrder): Promise<object>
   /** Called when somebody known asks who may not, for the audit. */
   denied?(order: Pick<ManagementOrder, 'actor' | 'address' | 'params'>, why: string): void
@@ -204,7 +224,10 @@ export interface NodeLogQuestion {
   readonly asker: LogAsker
 }
 
-/** `holder`: has shown a token. `machine`: a program of the machine of the node that is asked, without one. */
+/**
+ * `holder`: has shown a token. `machine`: a program of the machine of the node that is asked,
+ * without one.
+ */
 export type LogAsker = 'holder' | 'machine' | 'anybody'
 
 export interface DeadLetterPage {

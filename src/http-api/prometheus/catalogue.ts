@@ -1,8 +1,10 @@
 /**
- * Every metric of the node itself, in the order of the exposition; its systems declare theirs. docs/metrics.md is generated from both.
+ * Every metric of the node itself, in the order of the exposition; its systems declare theirs.
+ * docs/metrics.md is generated from both.
  *
- * Names say the unit, counters end in `_total` (added when printed), and a metric without a source in some node is absent there. The
- * numbers are those of the JSON endpoints: a metric reads the same snapshots and keeps no count of its own.
+ * Names say the unit, counters end in `_total` (added when printed), and a metric without a source
+ * in some node is absent there. The numbers are those of the JSON endpoints: a metric reads the
+ * same snapshots and keeps no count of its own.
  */
 import type { Metric, MetricSection } from '../../telemetry/index.ts'
 import { fabricMetrics } from './fabric-metrics.ts'

@@ -1,6 +1,7 @@
 /**
- * The counters the Prometheus metrics are read from, in the shape in which a node's `snapshot()` already has them. Only members that some
- * metric reads are named; a part a node does not have is undefined, and its metrics are then absent.
+ * The counters the Prometheus metrics are read from, in the shape in which a node's `snapshot()`
+ * already has them. Only members that some metric reads are named; a part a node does not have is
+ * undefined, and its metrics are then absent.
  */
 import type { Histogram } from '../../base/index.ts'
 import type { MonitoredSystem } from '../../wire/index.ts'

@@ -1,4 +1,7 @@
-/** The node as a process and a server: identity, health, resources, connections, log, alerts, and this service itself. */
+/**
+ * The node as a process and a server: identity, health, resources, connections, log, alerts, and
+ * this service itself.
+ */
 import {
   counter,
   counterBy,

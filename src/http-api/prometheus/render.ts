@@ -1,9 +1,10 @@
 /**
  * The text formats Prometheus reads: its own (version 0.0.4) and OpenMetrics 1.0.
  *
- * They differ in little: OpenMetrics names a counter's family without `_total`, has UNIT lines, escapes quotes in help texts, and ends
- * with `# EOF`, by which a reader sees that nothing was cut off.
- * https://prometheus.io/docs/instrumenting/exposition_formats/ and the OpenMetrics specification, section "Text format".
+ * They differ in little: OpenMetrics names a counter's family without `_total`, has UNIT lines,
+ * escapes quotes in help texts, and ends with `# EOF`, by which a reader sees that nothing was cut
+ * off. https://prometheus.io/docs/instrumenting/exposition_formats/ and the OpenMetrics
+ * specification, section "Text format".
  */
 import { Histogram } from '../../base/index.ts'
 import type { MetricReading, MetricValue, Overflow, Sample } from '../../telemetry/index.ts'
@@ -16,11 +17,17 @@ export const EXPOSITION_TYPES: Readonly<Record<ExpositionFormat, string>> = {
   openmetrics: 'application/openmetrics-text; version=1.0.0; charset=utf-8',
 }
 
-/** Series of one metric. Beyond it they are one with the label value `other`, so that no peer can make a scrape grow without end. */
+/**
+ * Series of one metric. Beyond it they are one with the label value `other`, so that no peer can
+ * make a scrape grow without end.
+ */
 export const SERIES_MAX = 100
 export const OVERFLOW_LABEL = 'other'
 
-/** Upper bounds of the buckets of every histogram, seconds: from a local call to one that waits for a slow remote. */
+/**
+ * Upper bounds of the buckets of every histogram, seconds: from a local call to one that waits for
+ * a slow remote.
+ */
 export const BUCKET_BOUNDS_SECONDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ] as const

@@ -1,8 +1,10 @@
 /**
- * Which series of a counter stand by themselves, and which are one called `other`, from one exposition to the next.
+ * Which series of a counter stand by themselves, and which are one called `other`, from one
+ * exposition to the next.
  *
- * A reader takes a counter that falls for one that began anew, and adds all of it once more. So what a series has brought into `other` stays there
- * when it goes, and one that stands by itself gives its place away only by disappearing.
+ * A reader takes a counter that falls for one that began anew, and adds all of it once more. So
+ * what a series has brought into `other` stays there when it goes, and one that stands by itself
+ * gives its place away only by disappearing.
  */
 import { Histogram } from '../../base/index.ts'
 import type { MetricValue, Sample } from '../../telemetry/index.ts'
@@ -31,7 +33,8 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
       for (const key of own) if (!series.has(key)) own.delete(key)
       const labels = (samples[0]?.labels ?? ['']).map(() => otherLabel)
       const otherKey = JSON.stringify(labels)
-      // A series that is really called so is part of `other` from the start, or that would fall when it goes.
+      // A series that is really called so is part of `other` from the start, or that would fall
+      // when it goes.
       const hasOther = page.others.size > 0 || page.left !== undefined || series.has(otherKey)
       if (series.size <= seriesMax && !hasOther) {
         for (const key of series.keys()) own.add(key)
@@ -46,7 +49,9 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
   }
 }
 
-/** Chooses the series that stand by themselves: those that did, then new ones while there is room. */
+/**
+ * Chooses the series that stand by themselves: those that did, then new ones while there is room.
+ */
 function fillOwn(
   { others, own }: Page,
   series: ReadonlyMap<string, Sample>,

@@ -1,4 +1,6 @@
-/** Everything a metric of the node itself may be read from, each taken once for a whole exposition. */
+/**
+ * Everything a metric of the node itself may be read from, each taken once for a whole exposition.
+ */
 import type { Histogram } from '../../base/index.ts'
 import type {
   Alert,

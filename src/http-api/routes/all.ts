@@ -1,4 +1,7 @@
-/** Every route, in the order of the index: first those of the protocol in its order, then further ones. */
+/**
+ * Every route, in the order of the index: first those of the protocol in its order, then further
+ * ones.
+ */
 import type { MonitorContext } from '../context.ts'
 import type { MonitorRoute } from '../route.ts'
 import { alertRoutes } from './alerts.ts'

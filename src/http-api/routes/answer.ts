@@ -11,7 +11,10 @@ export function answer<T extends object>(
   return { status: 'ok', ...members, timestamp: clock.wall() }
 }
 
-/** A path that is asked for without parameters in the query, and whose answer the protocol describes. */
+/**
+ * A path that is asked for without parameters in the query, and whose answer the protocol
+ * describes.
+ */
 export function get(
   path: keyof typeof monitoringAnswers,
   description: string,

@@ -1,4 +1,7 @@
-/** Pictures of the process: what uses its processor, and what is in its memory. They hold it up, and show secrets: only with the token. */
+/**
+ * Pictures of the process: what uses its processor, and what is in its memory. They hold it up, and
+ * show secrets: only with the token.
+ */
 import { EvidenceRefusedError } from '../../telemetry/index.ts'
 import type { MonitorContext } from '../context.ts'
 import { RequestRefusal } from '../errors.ts'

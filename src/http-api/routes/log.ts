@@ -73,7 +73,10 @@ function requestedChange(body: unknown): LogChange {
   }
 }
 
-/** In any case. @throws RequestRefusal 400 */
+/**
+ * In any case.
+ * @throws RequestRefusal 400
+ */
 export function knownLevel(level: unknown): NonNullable<ReturnType<typeof parseLogLevel>> {
   const known = typeof level === 'string' ? parseLogLevel(level) : undefined
   if (known === undefined)

@@ -59,7 +59,9 @@ export function metricsRoutes(context: MonitorContext): MonitorRoute[] {
   ]
 }
 
-/** Paths that the protocol of the Python implementation does not have; they come last in the index. */
+/**
+ * Paths that the protocol of the Python implementation does not have; they come last in the index.
+ */
 export function furtherMetricsRoutes(context: MonitorContext): MonitorRoute[] {
   return [
     systemRoute(context, 'federation'),
@@ -140,7 +142,10 @@ function performance({ views }: MonitorContext): object {
   }
 }
 
-/** The format an `Accept` header prefers to JSON; undefined when it prefers none. A scraper names its versions; a browser does not. */
+/**
+ * The format an `Accept` header prefers to JSON; undefined when it prefers none. A scraper names
+ * its versions; a browser does not.
+ */
 function expositionAsked(accept: string): ExpositionFormat | undefined {
   if (/\bapplication\/openmetrics-text\b/i.test(accept)) return 'openmetrics'
   return /\btext\/plain\s*;[^,]*\bversion\s*=\s*"?0\.0\.4\b/i.test(accept)

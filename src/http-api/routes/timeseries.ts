@@ -48,7 +48,11 @@ export function timeseriesRoutes(context: MonitorContext): MonitorRoute[] {
   ]
 }
 
-/** One point for each stretch of `seconds` that has any: the mean value, at the time of its last point. Buckets begin at multiples of their length. @internal */
+/**
+ * One point for each stretch of `seconds` that has any: the mean value, at the time of its last
+ * point. Buckets begin at multiples of their length.
+ * @internal
+ */
 export function meanPerBucket(
   points: readonly TimeseriesPoint[],
   seconds: number,

@@ -1,7 +1,9 @@
 /**
- * Who changed what through this node, or on it: for the list of changes, the log, and in files where the node keeps anything.
+ * Who changed what through this node, or on it: for the list of changes, the log, and in files
+ * where the node keeps anything.
  *
- * An attempt is on disk before its answer. The log has the hash of each record too: whoever changes the files can not change that.
+ * An attempt is on disk before its answer. The log has the hash of each record too: whoever changes
+ * the files can not change that.
  */
 
 import { join } from 'node:path'
@@ -199,7 +201,10 @@ export class Audit {
     }
   }
 
-  /** Undefined: there are none to be. If they could not be opened, that is tried again. @throws Error with the cause (by way of the promise) */
+  /**
+   * Undefined: there are none to be. If they could not be opened, that is tried again.
+   * @throws Error with the cause (by way of the promise)
+   */
   async #opened(): Promise<RecordFiles | undefined> {
     if (this.#directory === null || this.#files !== undefined) return this.#files
     this.#opening ??= openRecordFiles(this.#directory)

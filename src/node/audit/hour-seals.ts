@@ -1,6 +1,7 @@
 /**
- * The records of each hour as one block of the ledger: the root of a Merkle tree over their hashes, signed by the node. So one record can be proved
- * without showing the others, and records that are changed together with all their hashes no longer match the ledger.
+ * The records of each hour as one block of the ledger: the root of a Merkle tree over their hashes,
+ * signed by the node. So one record can be proved without showing the others, and records that are
+ * changed together with all their hashes no longer match the ledger.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import {

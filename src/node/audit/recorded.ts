@@ -1,4 +1,7 @@
-/** Functions by which people change something: each call is recorded before its answer, also if it is refused. */
+/**
+ * Functions by which people change something: each call is recorded before its answer, also if it
+ * is refused.
+ */
 import { type Call, type Caller, knownIdentity } from '../../rpc/index.ts'
 import type { ChangesOf, PeoplesChange, SystemFunction } from '../../systems/contract/index.ts'
 import { subjects } from '../../telemetry/index.ts'
@@ -95,7 +98,10 @@ function actionOf(
   }
 }
 
-/** An authenticated identity wins over the name that a caller gives itself. Where there is only that, the record says so. */
+/**
+ * An authenticated identity wins over the name that a caller gives itself. Where there is only
+ * that, the record says so.
+ */
 function actorOf(caller: Caller, by = ''): string {
   const known = callerName(caller)
   if (by === '' || knownIdentity(caller) !== null) return known

@@ -1,4 +1,7 @@
-/** Which changes were taken back, and which can not be any more: by the records that came after them. */
+/**
+ * Which changes were taken back, and which can not be any more: by the records that came after
+ * them.
+ */
 import type { AuditRecord } from '../../wire/index.ts'
 
 /** @param records the latest first */
@@ -30,7 +33,8 @@ export function changedSince(
   { action, target, undo_call: undo }: AuditRecord,
   after: readonly AuditRecord[],
 ): AuditRecord | undefined {
-  // What takes back something of its own, such as the messages that were moved, leaves the rest alone.
+  // What takes back something of its own, such as the messages that were moved, leaves the rest
+  // alone.
   if (!undo || undo.id !== target) return undefined
   const alike = [action, `${undo.subject}.${undo.action}`]
   const cancelled = cancelledIn(after)
@@ -43,7 +47,10 @@ export function changedSince(
   )
 }
 
-/** Ids of changes that were taken back, and of those that did it: together they changed nothing. @param records the latest first */
+/**
+ * Ids of changes that were taken back, and of those that did it: together they changed nothing.
+ * @param records the latest first
+ */
 function cancelledIn(records: readonly AuditRecord[]): ReadonlySet<string> {
   const ids = new Set(records.map(({ id }) => id))
   const cancelled = new Set<string>()

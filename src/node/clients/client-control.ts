@@ -1,4 +1,7 @@
-/** Disconnects clients of this node. What they have of queues goes to other consumers, whichever node has the queue. */
+/**
+ * Disconnects clients of this node. What they have of queues goes to other consumers, whichever
+ * node has the queue.
+ */
 import { counted, mapConcurrently } from '../../base/index.ts'
 import { ownCall, ownCaller } from '../../rpc/index.ts'
 import { type HeldMessage, queueSystem } from '../../systems/queue/index.ts'
@@ -74,7 +77,10 @@ export class ClientControl {
     return row
   }
 
-  /** By queue. @param giveBack false: the consumer has the message no more */
+  /**
+   * By queue.
+   * @param giveBack false: the consumer has the message no more
+   */
   async #effects(
     all: readonly ClientMessages[],
     giveBack: (from: ClientMessages, message: HeldMessage) => Promise<boolean>,

@@ -1,4 +1,7 @@
-/** Clients that are connected to this node, and the messages that consumers have of its queues. All of it is read when somebody asks. */
+/**
+ * Clients that are connected to this node, and the messages that consumers have of its queues. All
+ * of it is read when somebody asks.
+ */
 import { type NodeQueues, type Queue, queueSystem } from '../../systems/queue/index.ts'
 import { dialingProgram } from '../../transport/index.ts'
 import {
@@ -141,7 +144,10 @@ export class OwnClients {
     return { clients: [...clients.values()], away }
   }
 
-  /** Messages that consumers have of the queues of this node. Clients that did not name their program get it from their consumers. */
+  /**
+   * Messages that consumers have of the queues of this node. Clients that did not name their
+   * program get it from their consumers.
+   */
   #held(clients: ReadonlyMap<string, Client>): Held[] {
     const { host, nodeId } = this.#running
     const { clock } = host.env

@@ -1,8 +1,13 @@
-/** Which functions ran while the event loop was blocked: a synchronous one ends together with the stall that it caused. */
+/**
+ * Which functions ran while the event loop was blocked: a synchronous one ends together with the
+ * stall that it caused.
+ */
 import type { Stall } from '../../telemetry/index.ts'
 import type { CallRow } from '../../wire/index.ts'
 
-/** Share of a stall by which a call may begin or end apart from it: stalls are measured by a timer. */
+/**
+ * Share of a stall by which a call may begin or end apart from it: stalls are measured by a timer.
+ */
 const TOLERANCE = 0.2
 const TOLERANCE_MIN_SECONDS = 0.3
 /** Others that waited meanwhile end a moment later. */

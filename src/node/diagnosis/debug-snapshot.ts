@@ -1,4 +1,7 @@
-/** The fabric as the control plane of one node sees it, for tools that compare the views of many nodes. */
+/**
+ * The fabric as the control plane of one node sees it, for tools that compare the views of many
+ * nodes.
+ */
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 export type DebugSnapshot = ReturnType<typeof debugSnapshot>
@@ -52,7 +55,10 @@ export function debugSnapshot({ fabric, host, nodeId }: RunningFabric, name: str
       adaptive_interval: schedule.adaptive_interval,
       fanout: schedule.fanout,
     },
-    /** The shortest lifetime of an entry, and the longest time since a sign of life of one, s; 0 without entries. */
+    /**
+     * The shortest lifetime of an entry, and the longest time since a sign of life of one, s; 0
+     * without entries.
+     */
     function_entries: entries.count === 0 ? { count: 0, ttl_seconds: 0, age_seconds: 0 } : entries,
     departed_peers: peers.departures.list(),
     catalog_refresh_running: running,

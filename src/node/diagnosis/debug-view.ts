@@ -5,7 +5,10 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 export type DebugView = ReturnType<typeof debugView>
 
-/** A node's view of the fabric, as little as invariants need. @param isWanted nodes whose entries are listed; default: all */
+/**
+ * A node's view of the fabric, as little as invariants need.
+ * @param isWanted nodes whose entries are listed; default: all
+ */
 export function debugView(
   { fabric, host, nodeId }: RunningFabric,
   isWanted?: (nodeId: string) => boolean,

@@ -1,6 +1,7 @@
 /**
- * Where a command would run and why: what placement decides, with every node that has the function and what speaks against it. Added is what
- * placement leaves to the sending: whether there is a way to the chosen node's cluster, and whether that node refused such calls lately.
+ * Where a command would run and why: what placement decides, with every node that has the function
+ * and what speaks against it. Added is what placement leaves to the sending: whether there is a way
+ * to the chosen node's cluster, and whether that node refused such calls lately.
  */
 
 import { parseConstraint } from '../../base/index.ts'
@@ -89,7 +90,10 @@ export function explainFunction(
   }
 }
 
-/** What came of calls of the function on its node of late, if they were refused. Its rules may be others by now: only a call can show that. */
+/**
+ * What came of calls of the function on its node of late, if they were refused. Its rules may be
+ * others by now: only a call can show that.
+ */
 function lastRefusal(
   { host }: RunningFabric,
   { identity, node_id: id }: FunctionEntry,
@@ -128,7 +132,10 @@ function selectorOf(fun: string, question: FunctionQuestion): Selector | string 
   }
 }
 
-/** What placement holds against an endpoint. An operator looks at the node's resources and wonders: those of the function count. */
+/**
+ * What placement holds against an endpoint. An operator looks at the node's resources and wonders:
+ * those of the function count.
+ */
 function faultsOf(
   { fabric }: RunningFabric,
   selector: Selector,

@@ -1,6 +1,7 @@
 /**
- * What is known of another node: whether it is linked, dialled, alive and listed, why or why not, and how that came about. What holds now
- * stands before what has happened, and of that the latest comes last.
+ * What is known of another node: whether it is linked, dialled, alive and listed, why or why not,
+ * and how that came about. What holds now stands before what has happened, and of that the latest
+ * comes last.
  */
 
 import { isSameNodeUrl } from '../../base/index.ts'
@@ -90,7 +91,10 @@ function dialCandidate(dialing: DialExplanation): ExplainedCandidate {
   }
 }
 
-/** What failure detection, the list of peers and the history of its links say of the peer; empty: nothing. */
+/**
+ * What failure detection, the list of peers and the history of its links say of the peer; empty:
+ * nothing.
+ */
 function standing({
   hidden,
   membership,
@@ -253,7 +257,10 @@ const ALIVE: ReadonlySet<MembershipEventType> = new Set([
   'node_confirmed',
 ])
 
-/** What has happened, the latest last. Of a node that is missed, only since it was last well: what was before belongs to an earlier fault. */
+/**
+ * What has happened, the latest last. Of a node that is missed, only since it was last well: what
+ * was before belongs to an earlier fault.
+ */
 function past(running: RunningFabric, known: PeerExplanation): Evidence[] {
   const events = happened(running, known).sort((a, b) => (a.at ?? 0) - (b.at ?? 0))
   const isMissed = known.membership?.state === 'failed' || known.membership?.state === 'suspect'

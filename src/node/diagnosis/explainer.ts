@@ -1,6 +1,7 @@
 /**
- * Explanations in one form, whatever they are about: a verdict, the reason, since when, every candidate with what speaks for and against it,
- * and where to look next. They read the running node and change nothing.
+ * Explanations in one form, whatever they are about: a verdict, the reason, since when, every
+ * candidate with what speaks for and against it, and where to look next. They read the running node
+ * and change nothing.
  */
 
 import { isThenable } from '../../base/index.ts'
@@ -30,9 +31,16 @@ export interface Explainer {
   peer(nodeId: string): Explanation
   topic(topic: string): Explanation
   queue(name: string): Explanation
-  /** Of a kind that a system declares. @throws InvalidOptionError when none does, or when other nodes have to be asked: see {@link ask} */
+  /**
+   * Of a kind that a system declares.
+   * @throws InvalidOptionError when none does, or when other nodes have to be asked: see
+   *   {@link ask}
+   */
   of(kind: string, name: string): Explanation
-  /** The same for all kinds of systems. @throws InvalidOptionError when none declares it (by way of the promise) */
+  /**
+   * The same for all kinds of systems.
+   * @throws InvalidOptionError when none declares it (by way of the promise)
+   */
   ask(kind: string, name: string): Promise<Explanation>
 }
 

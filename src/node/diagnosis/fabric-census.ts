@@ -1,8 +1,9 @@
 /**
- * What the nodes of the fabric say of themselves, side by side: those with the name of this one, and their releases where they differ.
+ * What the nodes of the fabric say of themselves, side by side: those with the name of this one,
+ * and their releases where they differ.
  *
- * One node reports the releases for all: the first by its id. It counts since when they differ from the starts of the nodes, so that this outlives its own
- * restarts.
+ * One node reports the releases for all: the first by its id. It counts since when they differ from
+ * the starts of the nodes, so that this outlives its own restarts.
  */
 import type { Env } from '../../base/index.ts'
 import type { NodeFacts } from '../../telemetry/index.ts'
@@ -13,7 +14,9 @@ import type { Fabric } from '../wiring/fabric.ts'
 
 type Census = Pick<NodeFacts, 'namesakes' | 'releases'>
 
-/** How long a census stands, ms, at least, and for each node: of 2,000 nodes it takes milliseconds. */
+/**
+ * How long a census stands, ms, at least, and for each node: of 2,000 nodes it takes milliseconds.
+ */
 const STANDS_MS = 4_000
 const STANDS_EACH_MS = 5
 const NODES_NAMED_MAX = 20

@@ -1,8 +1,9 @@
 /**
  * What nodes that are gone took along.
  *
- * A node that is found dead stays in the catalog until its lease is over. What it offered is copied before that, and held against what other nodes offer
- * now each time somebody asks: a function that another node has by now is not missing.
+ * A node that is found dead stays in the catalog until its lease is over. What it offered is copied
+ * before that, and held against what other nodes offer now each time somebody asks: a function that
+ * another node has by now is not missing.
  */
 
 import { type Cancel, copiedText } from '../../base/index.ts'
@@ -124,7 +125,10 @@ export class LostNodes {
     return taken
   }
 
-  /** Calls for which there was no node, by function. @param until only where the first was before that, Unix seconds */
+  /**
+   * Calls for which there was no node, by function.
+   * @param until only where the first was before that, Unix seconds
+   */
   #refusedCalls(until = Number.POSITIVE_INFINITY): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
     for (const { count, first_at, kind, reason, subject } of this.#host.refusals.list()) {

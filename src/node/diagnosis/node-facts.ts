@@ -35,11 +35,17 @@ import type { LostNodes } from './lost-nodes.ts'
 /** What a node reports to the doctor, its systems included. */
 export interface NodeFacts extends FabricFacts, QueueNodeFacts {}
 
-/** What a node leaves out when it judges its own facts every few seconds: at 2,000 nodes the rest would cost more than all other monitoring. */
+/**
+ * What a node leaves out when it judges its own facts every few seconds: at 2,000 nodes the rest
+ * would cost more than all other monitoring.
+ */
 export interface FactsWanted {
   /** Of peers: those it is linked to, or has trouble with. */
   readonly peers: 'all' | 'notable'
-  /** Whether to find out what would become of a message for a cluster; those left out count as reached. */
+  /**
+   * Whether to find out what would become of a message for a cluster; those left out count as
+   * reached.
+   */
   plans(cluster: string, routes: number): boolean
 }
 
@@ -123,7 +129,10 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
   }
 }
 
-/** Calls that failed or took long, of functions that run here. Those of the node itself wait for others, and block nothing. */
+/**
+ * Calls that failed or took long, of functions that run here. Those of the node itself wait for
+ * others, and block nothing.
+ */
 function slowCalls(
   functions: ReturnType<Registry['list']>,
   { declarations, meters }: NodeHost,
@@ -173,7 +182,10 @@ function memberCounts({ membership }: Fabric): NonNullable<NodeFacts['members']>
   return { total: alive_nodes + suspect_nodes + failed_nodes, failed: failed_nodes }
 }
 
-/** Every node that some part of this one knows: the directory, the links, failure detection, and those to be dialed. */
+/**
+ * Every node that some part of this one knows: the directory, the links, failure detection, and
+ * those to be dialed.
+ */
 function peerFacts(running: RunningFabric, wanted: FactsWanted): PeerFacts[] {
   const { dialing, membership, peers } = running.fabric
   const known: KnownPeers = {

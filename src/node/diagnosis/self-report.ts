@@ -1,8 +1,11 @@
 /**
- * What nodes report of themselves with their beats: this one writes its own report, and reads those of all others, however far they are.
+ * What nodes report of themselves with their beats: this one writes its own report, and reads those
+ * of all others, however far they are.
  *
- * A beat is due every quarter of the catalog's lifetime, half a minute. In a small fabric, where they cost little, this node gives more of them, and it
- * gives one at once when its problems change. Beats wait for other frames, so neighbours get that one by itself. All nodes do so, hence the pauses grow with the fabric: its beats stay below a hundred a second.
+ * A beat is due every quarter of the catalog's lifetime, half a minute. In a small fabric, where
+ * they cost little, this node gives more of them, and it gives one at once when its problems
+ * change. Beats wait for other frames, so neighbours get that one by itself. All nodes do so, hence
+ * the pauses grow with the fabric: its beats stay below a hundred a second.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { SEVERITIES, type Suspicion } from '../../telemetry/index.ts'
@@ -38,12 +41,18 @@ const LOOK_MS = 1_000
 /** Neighbours that hear of changed problems at once; the others have it with the next beats. */
 const TOLD_MAX = 20
 
-/** Longest time between two reports, ms. @internal */
+/**
+ * Longest time between two reports, ms.
+ * @internal
+ */
 export function reportIntervalMs(nodes: number): number {
   return 5_000 + 100 * nodes
 }
 
-/** Shortest time between two reports of changed problems, ms. @internal */
+/**
+ * Shortest time between two reports of changed problems, ms.
+ * @internal
+ */
 export function reportPauseMs(nodes: number): number {
   return 3_000 + 10 * nodes
 }
@@ -131,7 +140,8 @@ export interface HeardVitals {
 }
 
 /**
- * Reads the vitals of other nodes, each report once: while nothing changes, the answer is the same object.
+ * Reads the vitals of other nodes, each report once: while nothing changes, the answer is the same
+ * object.
  * @param about what else is known of a node, the same object while that does not change
  */
 export function createReportReader<T extends object>(
@@ -169,7 +179,10 @@ export function createReportReader<T extends object>(
   }
 }
 
-/** Nodes that report problems: a few with each fault before further ones with the same, and the worst of them first. */
+/**
+ * Nodes that report problems: a few with each fault before further ones with the same, and the
+ * worst of them first.
+ */
 export function troubledNodes(catalog: Pick<Fabric['catalog'], 'nodes' | 'reportOf'>): string[] {
   const alike = new Map<string, number>()
   const found: { readonly id: string; readonly turn: number; readonly severity: number }[] = []

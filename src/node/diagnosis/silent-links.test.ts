@@ -3,7 +3,10 @@ import { createVirtualEnv } from '../../base/index.ts'
 import type { Fabric } from '../wiring/fabric.ts'
 import { SilentLinks } from './silent-links.ts'
 
-/** Links to nodes that failure detection takes for alive. Something comes from `talking` ones each second, and the `cut` ones answer nothing. */
+/**
+ * Links to nodes that failure detection takes for alive. Something comes from `talking` ones each
+ * second, and the `cut` ones answer nothing.
+ */
 function createLinks(
   ids: readonly string[],
   { cut = [], talking = [] }: { readonly cut?: readonly string[]; readonly talking?: string[] },

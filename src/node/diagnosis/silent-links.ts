@@ -1,6 +1,7 @@
 /**
- * Links that are open and silent. They do not say why: the node at the other end may be stopped, or the way to it cut. A further connection does: the kernel
- * of a machine accepts it for a process that is stopped.
+ * Links that are open and silent. They do not say why: the node at the other end may be stopped, or
+ * the way to it cut. A further connection does: the kernel of a machine accepts it for a process
+ * that is stopped.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { type AddressState, addressStateIn } from '../../telemetry/index.ts'
@@ -12,8 +13,10 @@ const DIAL_MS = 1_500
 const DIALS_MAX = 8
 const LOOK_MS = 1_000
 /**
- * A link over which nothing came for so many looks is pinged. A way that is cut in one direction is to be listed within 15 s, and half of that passes until the
- * doctor has looked and reported. Failure detection alone takes longer: it probes one neighbour a second. A quiet node with ten links sends one or two pings a second.
+ * A link over which nothing came for so many looks is pinged. A way that is cut in one direction is
+ * to be listed within 15 s, and half of that passes until the doctor has looked and reported.
+ * Failure detection alone takes longer: it probes one neighbour a second. A quiet node with ten
+ * links sends one or two pings a second.
  */
 const QUIET_LOOKS = 4
 /** After so many looks, a link without an answer to the ping is silent. */
@@ -64,7 +67,8 @@ export class SilentLinks {
     )
     this.#listen()
     const [unanswered, ...more] = [...this.#heard].filter(([, { looks }]) => looks >= SILENT_LOOKS)
-    // Several at once are nodes that are lost, or a network that is cut: failure detection finds out which.
+    // Several at once are nodes that are lost, or a network that is cut: failure detection finds
+    // out which.
     if (unanswered !== undefined && more.length === 0) isSilent.set(unanswered[0], true)
     for (const id of this.#answers.keys())
       if (membership.stateOf(id) === 'alive' && !isSilent.has(id)) isSilent.set(id, true)

@@ -1,4 +1,6 @@
-/** Why a route was passed over: by its score, or by the tie-break that decided between equal scores. */
+/**
+ * Why a route was passed over: by its score, or by the tie-break that decided between equal scores.
+ */
 import type { PlanStep, RouteCandidate } from '../../fabric/index.ts'
 import type { ExplainedReason } from '../../telemetry/index.ts'
 

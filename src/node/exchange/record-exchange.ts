@@ -1,7 +1,8 @@
 /**
- * Records that all nodes share, on their way from neighbour to neighbour. A node sends a neighbour all that it knows when they link, and each further one
- * at once; whoever learns of one passes it on. So a record crosses the fabric in as many hops as a message, and a node that was away gets it with its
- * first link.
+ * Records that all nodes share, on their way from neighbour to neighbour. A node sends a neighbour
+ * all that it knows when they link, and each further one at once; whoever learns of one passes it
+ * on. So a record crosses the fabric in as many hops as a message, and a node that was away gets it
+ * with its first link.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { PeerSender } from '../../fabric/index.ts'
@@ -17,7 +18,10 @@ export interface RecordExchangeDeps<T> {
   learn(records: readonly T[]): readonly T[]
   /** As a neighbour may read them. */
   frameFor(nodeId: string, records: readonly T[]): Frame
-  /** Neighbours for whom it is the same get one frame, which is printed once. Default: each has one of its own. */
+  /**
+   * Neighbours for whom it is the same get one frame, which is printed once. Default: each has one
+   * of its own.
+   */
   audienceOf?(nodeId: string): string
 }
 

@@ -1,4 +1,7 @@
-/** The hubs as candidates for a message to another cluster: which one gets it, and which one takes over. */
+/**
+ * The hubs as candidates for a message to another cluster: which one gets it, and which one takes
+ * over.
+ */
 import type { Hubs, Plan } from '../../fabric/index.ts'
 import { duration, type ExplainedCandidate, type ExplainedReason } from '../../telemetry/index.ts'
 

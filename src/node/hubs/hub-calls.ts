@@ -1,6 +1,7 @@
 /**
- * What a leaf leaves to its hubs: functions that no node of its cluster has, publications for other clusters, and questions about all clusters. If
- * the first hub finds no way for a call, the second one is asked: the hubs may be split from each other.
+ * What a leaf leaves to its hubs: functions that no node of its cluster has, publications for other
+ * clusters, and questions about all clusters. If the first hub finds no way for a call, the second
+ * one is asked: the hubs may be split from each other.
  */
 
 import type { Env } from '../../base/index.ts'
@@ -104,7 +105,8 @@ export function createHubCalls(deps: HubCallsDeps) {
     },
 
     /**
-     * Has a hub answer a question that nodes answer for themselves, such as `catalog_query`: it knows all clusters.
+     * Has a hub answer a question that nodes answer for themselves, such as `catalog_query`: it
+     * knows all clusters.
      * @returns undefined when no hub answers
      */
     async ask(fun: string, request: Readonly<Record<string, unknown>>, parent?: Call) {
@@ -127,7 +129,10 @@ export function createHubCalls(deps: HubCallsDeps) {
       return undefined
     },
 
-    /** The hubs that get a publication; empty: none is linked, or nobody in other clusters wants the topic. */
+    /**
+     * The hubs that get a publication; empty: none is linked, or nobody in other clusters wants the
+     * topic.
+     */
     hubsFor(topic: string) {
       const all = hubs.publicationHubs()
       // Hubs that are split from each other do not know what the others' clusters want.
@@ -146,7 +151,10 @@ const ANY_VERSION = { functionId: null, constraint: null, constraintText: null, 
 const NO_HUBS: readonly string[] = []
 const NOT_FOUND = 'fabric_route_not_found'
 
-/** Why a call could not be placed; undefined: it was, or the rules of a node forbid it. Such a call has not run anywhere. */
+/**
+ * Why a call could not be placed; undefined: it was, or the rules of a node forbid it. Such a call
+ * has not run anywhere.
+ */
 function wayFailure(answer: unknown): string | undefined {
   if (!(answer instanceof RawJson) || !answer.text.startsWith('{"error":"fabric_')) return undefined
   const { error, refused_by } = answer.parse() as {

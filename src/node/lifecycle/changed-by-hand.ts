@@ -1,4 +1,6 @@
-/** What people have changed on a running node by actions and commands, in the form of its settings. */
+/**
+ * What people have changed on a running node by actions and commands, in the form of its settings.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { readRules } from '../../authorization/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -8,7 +10,10 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 type Running = Pick<RunningFabric, 'fabric' | 'host'>
 
-/** Of those that a node takes up from its settings file while it runs. A change of the log that ends by itself is none. */
+/**
+ * Of those that a node takes up from its settings file while it runs. A change of the log that ends
+ * by itself is none.
+ */
 export function changedByHand(
   { fabric }: Pick<Running, 'fabric'>,
   { lasting }: Pick<LogSwitches, 'lasting'>,

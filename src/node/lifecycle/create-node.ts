@@ -60,7 +60,8 @@ export function createNode<
 ): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>>>
 /**
  * Prepares a node; nothing listens until `start`.
- * @throws SettingsError naming every unknown key and wrong value, InvalidOptionError for a system that can not be one
+ * @throws SettingsError naming every unknown key and wrong value, InvalidOptionError for a system
+ *   that can not be one
  */
 export function createNode<
   Q extends Flag,
@@ -73,7 +74,8 @@ export function createNode<
   input?: SettingsWith<Q, C, L, P, M, R>,
   deps?: NodeDeps,
 ): Promise<Node & SystemsWith<Q, C, L, P, M, R>>
-// With one type argument given, the compiler infers no other. So overloads find out which of the common systems are on.
+// With one type argument given, the compiler infers no other. So overloads find out which of the
+// common systems are on.
 export function createNode<A extends Api>(
   input: SettingsInput & QueuesOn & CacheOn & CoordinationOn,
   deps?: NodeDeps,
@@ -120,7 +122,10 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
   return assemble({ ...resolveSettings(input, declarations), originOf }, declarations, deps)
 }
 
-/** The same by a settings file (`.toml`, `.json`) alone. @throws SettingsError naming the file and every problem in it */
+/**
+ * The same by a settings file (`.toml`, `.json`) alone.
+ * @throws SettingsError naming the file and every problem in it
+ */
 export function createNodeFromFile<A extends Contract>(
   file: string,
   deps: NodeDeps & { readonly contract: A },
@@ -165,7 +170,8 @@ async function assemble(
   if (supervised === undefined && machine === undefined) refuseLeftStorage(settings, 1)
   await loadSystems(declarations.definitions, settings)
   if (deps.machine === undefined) await loadStorage(settings)
-  // On a modelled network many nodes share a process: what is measured of it says nothing about one of them.
+  // On a modelled network many nodes share a process: what is measured of it says nothing about one
+  // of them.
   const isMonitored =
     settings.monitoringEnabled && (deps.network === undefined || deps.machine !== undefined)
   const meters = isMonitored ? await import('../monitoring/meters.ts') : undefined

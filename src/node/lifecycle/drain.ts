@@ -1,6 +1,6 @@
 /**
- * Taking a node out of service while it runs: it is offered to others no longer, and what it has begun comes to its end. Only this process knows of it,
- * so a node that starts again takes work.
+ * Taking a node out of service while it runs: it is offered to others no longer, and what it has
+ * begun comes to its end. Only this process knows of it, so a node that starts again takes work.
  */
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { Executor } from '../../rpc/index.ts'

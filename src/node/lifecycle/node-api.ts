@@ -33,7 +33,11 @@ import type { NodeSnapshot } from './node-snapshot.ts'
 export interface NodeDeps {
   readonly env?: Env | undefined
   readonly network?: Network | undefined
-  /** With a `network`: what is measured of the process, and where it stores. Default: such a node measures nothing. @internal */
+  /**
+   * With a `network`: what is measured of the process, and where it stores. Default: such a node
+   * measures nothing.
+   * @internal
+   */
   readonly machine?: Machine | undefined
   readonly logSink?: LogSink | undefined
   /** Where the `MPREG_DEBUG_*` switches are read; default: the process's own. */
@@ -48,7 +52,10 @@ export interface Node extends NamedSystems, Presence {
   readonly settings: Settings
   /** This node without the types of its API: any name, any payload. */
   readonly untyped: Node
-  /** Queues and coordination as a client of this node has them, whichever systems this node runs itself. */
+  /**
+   * Queues and coordination as a client of this node has them, whichever systems this node runs
+   * itself.
+   */
   readonly anywhere: Anywhere
   /** ULID of this run. */
   readonly instanceId: string
@@ -63,8 +70,9 @@ export interface Node extends NamedSystems, Presence {
     options: FunctionOptions & { readonly withCall: true },
   ): void
   /**
-   * Makes a function callable. Its parameter names are read off the function unless `options.params` declares them.
-   * A function given as `{ module, export }` runs in a worker thread.
+   * Makes a function callable. Its parameter names are read off the function unless
+   * `options.params` declares them. A function given as `{ module, export }` runs in a worker
+   * thread.
    * @throws RegistrationError
    */
   register(
@@ -83,17 +91,24 @@ export interface Node extends NamedSystems, Presence {
   /** The same, where some hooks may be `undefined`. */
   usePublish(middleware: SomeHooks<PublishMiddleware>): void
   /**
-   * Publishes on this node; the number of subscriptions that got the message. If the event has to wait for an asynchronous schema of the contract,
-   * the number is 0, and an invalid event is logged.
+   * Publishes on this node; the number of subscriptions that got the message. If the event has to
+   * wait for an asynchronous schema of the contract, the number is 0, and an invalid event is
+   * logged.
    * @throws SchemaError
    */
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number
-  /** In-process subscription; the function returned ends it. What `receive` throws, or rejects with, is logged. */
+  /**
+   * In-process subscription; the function returned ends it. What `receive` throws, or rejects with,
+   * is logged.
+   */
   subscribe<T = unknown>(
     patterns: string | readonly string[],
     receive: (message: OwnMessage<T>) => void | Promise<void>,
   ): () => void
-  /** The same as a member of the topics: see {@link Presence}. @throws SubscriptionError, InvalidOptionError */
+  /**
+   * The same as a member of the topics: see {@link Presence}.
+   * @throws SubscriptionError, InvalidOptionError
+   */
   subscribe<T = unknown>(
     topics: string | readonly string[],
     receive: (message: OwnMessage<T>) => void | Promise<void>,
@@ -112,15 +127,19 @@ export interface Node extends NamedSystems, Presence {
   /** The same, asking for more than a name. */
   callWith(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<unknown>
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T>
-  /** Sends a message to a queue, wherever in the fabric that is, as {@link Client.send} does. This node needs no queues of its own. */
+  /**
+   * Sends a message to a queue, wherever in the fabric that is, as {@link Client.send} does. This
+   * node needs no queues of its own.
+   */
   readonly send: Client['send']
   /** The same for a job, whose result the program can wait for: see {@link Client.submit}. */
   readonly submit: Client['submit']
   /** The handle of a job that any program has submitted: see {@link Client.job}. */
   readonly job: Client['job']
   /**
-   * Consumes a queue, wherever in the fabric that is, as {@link Client.consume} does. The consumer begins when the node has started. When the node
-   * stops, running handlers get `drainSeconds` to finish, and at least 30 s.
+   * Consumes a queue, wherever in the fabric that is, as {@link Client.consume} does. The consumer
+   * begins when the node has started. When the node stops, running handlers get `drainSeconds` to
+   * finish, and at least 30 s.
    */
   readonly consume: Client['consume']
   /** The same with several messages at a time: see {@link Client.consumeBatch}. */
@@ -132,54 +151,94 @@ export interface Node extends NamedSystems, Presence {
   system<Api, Snapshot>(definition: SystemDefinition<Api, Snapshot>): Api | undefined
   /** The other nodes that are there, as `list_peers` shows them. */
   listPeers(): readonly ListedPeer[]
-  /** Everything this node knows of another: links, how dialling goes, what failure detection holds, why it is not listed. */
+  /**
+   * Everything this node knows of another: links, how dialling goes, what failure detection holds,
+   * why it is not listed.
+   */
   explainPeer(nodeId: string): PeerExplanation
-  /** The routes to a cluster, what was held against each, and where a message for it would go now. */
+  /**
+   * The routes to a cluster, what was held against each, and where a message for it would go now.
+   */
   explainRoute(cluster: string, avoid?: readonly string[]): RouteTrace
   /**
-   * Takes up the routing settings of a document (policies, stability, tags, link costs, signatures, keys, areas) while the node runs; those it
-   * does not mention stay as they are. A wrong document changes nothing.
+   * Takes up the routing settings of a document (policies, stability, tags, link costs, signatures,
+   * keys, areas) while the node runs; those it does not mention stay as they are. A wrong document
+   * changes nothing.
    * @param source its name, for errors
    * @returns warnings, which are also logged
    * @throws SettingsError naming every problem and its line
    */
   reloadRouting(text: string, format: SettingsFormat, source?: string): readonly string[]
-  /** Explanations of functions, routes, peers, topics and whatever systems explain, in one form for people and for HTTP. */
+  /**
+   * Explanations of functions, routes, peers, topics and whatever systems explain, in one form for
+   * people and for HTTP.
+   */
   readonly explain: Explainer
   /** The facts about this node that the doctor judges. */
   diagnosis(): NodeFacts
-  /** Where the node can be asked about itself over HTTP; null without monitoring, or before the start. */
+  /**
+   * Where the node can be asked about itself over HTTP; null without monitoring, or before the
+   * start.
+   */
   readonly monitoringUrl: string | null
-  /** Announces to peers where this node can be asked. @internal */
+  /**
+   * Announces to peers where this node can be asked.
+   * @internal
+   */
   announceMonitoring(url: string | null): void
   /** Who would get a message published on a topic now, by which way, and why others would not. */
   explainTopic(topic: string): TopicExplanation
   snapshot(): NodeSnapshot
-  /** What a simulation compares between nodes; undefined before the start. @param isWanted whose entries are listed @internal */
+  /**
+   * What a simulation compares between nodes; undefined before the start.
+   * @param isWanted whose entries are listed
+   * @internal
+   */
   debugView(isWanted?: (nodeId: string) => boolean): DebugView | undefined
-  /** What this node knows to be wrong, the worst first; undefined where it measures nothing. @internal */
+  /**
+   * What this node knows to be wrong, the worst first; undefined where it measures nothing.
+   * @internal
+   */
   debugProblems(): readonly Problem[] | undefined
-  /** How the control plane sees the fabric; undefined before the start. @internal */
+  /**
+   * How the control plane sees the fabric; undefined before the start.
+   * @internal
+   */
   debugSnapshot(): DebugSnapshot | undefined
-  /** Says goodbye to the others, and stays. @internal */
+  /**
+   * Says goodbye to the others, and stays.
+   * @internal
+   */
   sayGoodbye(reason: GoodbyeReason): Promise<void>
-  /** Listens. @throws TransportError and others, with one line that says what to change */
+  /**
+   * Listens.
+   * @throws TransportError and others, with one line that says what to change
+   */
   start(): Promise<void>
   /**
-   * Serves clients on the port of a web server, and on request the dashboard and an HTTP gateway. The server keeps all other paths. Either may
-   * start first: until the node runs, its paths answer 503.
-   * @param server of `node:http` or `node:https`: what `app.listen()` of Express and `serve()` of Hono return. For Fastify use `mpreg/fastify`
+   * Serves clients on the port of a web server, and on request the dashboard and an HTTP gateway.
+   * The server keeps all other paths. Either may start first: until the node runs, its paths answer
+   * 503.
+   * @param server of `node:http` or `node:https`: what `app.listen()` of Express and `serve()` of
+   *   Hono return. For Fastify use `mpreg/fastify`
    * @throws InvalidOptionError
    */
   attach(server: Server, options?: AttachOptions): Attachment
   /**
-   * Ends the program on SIGINT (Ctrl-C) or SIGTERM: first the attached web servers, then the node with its consumers, then the process. A second signal ends the
-   * process at once. A program without a web server has until the default of `timeoutMs` to finish other work.
+   * Ends the program on SIGINT (Ctrl-C) or SIGTERM: first the attached web servers, then the node
+   * with its consumers, then the process. A second signal ends the process at once. A program
+   * without a web server has until the default of `timeoutMs` to finish other work.
    */
   stopOnSignals(): void
-  /** The same, with the other parts of the program in their order. @throws InvalidOptionError */
+  /**
+   * The same, with the other parts of the program in their order.
+   * @throws InvalidOptionError
+   */
   stopOnSignals(options: StopOptions): void
-  /** Waits for the handlers of its consumers, stops accepting, lets running requests finish for half a second, closes every connection. Idempotent. */
+  /**
+   * Waits for the handlers of its consumers, stops accepting, lets running requests finish for half
+   * a second, closes every connection. Idempotent.
+   */
   stop(): Promise<void>
 }
 

@@ -1,9 +1,15 @@
-/** The restart of a node: it is drained, and its process ends in such a way that whatever supervises it starts it again. */
+/**
+ * The restart of a node: it is drained, and its process ends in such a way that whatever supervises
+ * it starts it again.
+ */
 import type { Env } from '../../base/index.ts'
 import type { Drain } from './drain.ts'
 import { leaveService } from './graceful-stop.ts'
 
-/** EX_TEMPFAIL of sysexits.h. It is a failure, because many supervisors start nothing again that has ended well. */
+/**
+ * EX_TEMPFAIL of sysexits.h. It is a failure, because many supervisors start nothing again that has
+ * ended well.
+ */
 export const RESTART_EXIT_CODE = 75
 /** What else the program does may keep the process for so long after the node has stopped. */
 const PROGRAM_ENDS_MS = 10_000
@@ -30,7 +36,10 @@ export class Restart {
     this.#deps = deps
   }
 
-  /** The node ends what it has begun, at most for that long. Whoever lets it take work meanwhile ends the restart. */
+  /**
+   * The node ends what it has begun, at most for that long. Whoever lets it take work meanwhile
+   * ends the restart.
+   */
   begin(longestMs: number): void {
     this.#deps.drain.isRestarting = true
     void this.#run(longestMs)

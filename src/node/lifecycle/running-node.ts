@@ -1,4 +1,7 @@
-/** A node: its life cycle, and what it offers to programs. Its parts are made in wiring/node-host.ts and, once its id is known, in wiring/running-fabric.ts. */
+/**
+ * A node: its life cycle, and what it offers to programs. Its parts are made in wiring/node-host.ts
+ * and, once its id is known, in wiring/running-fabric.ts.
+ */
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
 import {
@@ -193,7 +196,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { host, advertisedUrls } = this.settings
     const protocol = mainProtocol(this.settings)
     if (!isWildcardHost(host)) return `${protocol}://${hostForUrl(host)}:${this.#listeners.port}`
-    // A wildcard address cannot be dialed: the node's id is the URL it advertises, or has the machine's name.
+    // A wildcard address cannot be dialed: the node's id is the URL it advertises, or has the
+    // machine's name.
     return advertisedUrls[0] ?? `${protocol}://${hostname()}:${this.#listeners.port}`
   }
 
@@ -546,7 +550,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const hasConsumers = this.#client.consumers.length > 0
     const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
     if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
-    // A node that restarts has done so. The last node of its cluster goes on serving: nobody would take over.
+    // A node that restarts has done so. The last node of its cluster goes on serving: nobody would
+    // take over.
     const isLeft = this.#host.drain.hasLeftService
     if (
       wasRunning &&

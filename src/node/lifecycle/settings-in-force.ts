@@ -1,4 +1,7 @@
-/** The settings of a node as they hold now: those of its start, with what was taken up since, and where each comes from. */
+/**
+ * The settings of a node as they hold now: those of its start, with what was taken up since, and
+ * where each comes from.
+ */
 import type { Clock } from '../../base/index.ts'
 import {
   type ReadAgain,
@@ -12,7 +15,10 @@ import {
 export interface GivenSettings {
   readonly settings: Settings
   readonly originOf: SettingOrigin
-  /** Those that options or the environment gave: a settings file that is read again does not change them. */
+  /**
+   * Those that options or the environment gave: a settings file that is read again does not change
+   * them.
+   */
   readonly givenApart?: ReadonlySet<string> | undefined
   /** Undefined: there is no settings file. */
   readonly again?: ReadAgain | undefined
@@ -54,7 +60,10 @@ export class SettingsInForce {
     for (const key of Object.keys(changes)) this.#takenUp.set(snakeCase(key), originOf)
   }
 
-  /** Secrets are masked. @param now what people have changed by other ways since */
+  /**
+   * Secrets are masked.
+   * @param now what people have changed by other ways since
+   */
   shown(now: Partial<Settings> = {}): readonly ShownSetting[] {
     const changed = new Set(Object.keys(now).map(snakeCase))
     return shownSettings({ ...this.#current, ...now }, (path) => {

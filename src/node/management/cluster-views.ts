@@ -1,4 +1,7 @@
-/** What the nodes of a cluster show each other and nobody else: records, tokens, log lines and settings. */
+/**
+ * What the nodes of a cluster show each other and nobody else: records, tokens, log lines and
+ * settings.
+ */
 import type { ManagementViews } from '../../http-api/index.ts'
 import type { NodeRow } from '../../wire/index.ts'
 import type { Audit } from '../audit/audit.ts'

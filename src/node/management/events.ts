@@ -1,6 +1,6 @@
 /**
- * Events for those who follow the fabric. Changes of nodes are looked for only while somebody follows, or did a short while ago and may come back: a
- * window that is hidden closes its stream.
+ * Events for those who follow the fabric. Changes of nodes are looked for only while somebody
+ * follows, or did a short while ago and may come back: a window that is hidden closes its stream.
  */
 import type { Env } from '../../base/index.ts'
 import type { EventRing } from '../../telemetry/index.ts'

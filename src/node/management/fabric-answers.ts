@@ -1,4 +1,7 @@
-/** What several nodes know together: each question goes to those that can answer it, and what does not come in time is left out. */
+/**
+ * What several nodes know together: each question goes to those that can answer it, and what does
+ * not come in time is left out.
+ */
 import type { ManagementViews } from '../../http-api/index.ts'
 import type { NodeDetail, NodeRow, RefusalRow, Resolution, RouteAnswer } from '../../wire/index.ts'
 import { functionRows, topicRows } from './fabric/catalog-rows.ts'
@@ -102,7 +105,10 @@ export function routeAnswers(sources: FabricSources): Pick<ManagementViews, 'res
     return undefined
   }
 
-  /** Those where a function is in trouble, those with clients, and those that have it: calls come to any node. */
+  /**
+   * Those where a function is in trouble, those with clients, and those that have it: calls come to
+   * any node.
+   */
   function witnessesOf(name: string): string[] {
     const troubled = problems
       .present()
@@ -206,7 +212,10 @@ export function historyAnswers(
   }
 }
 
-/** From a cluster of which no node can be asked. @param path the shortest one that is known; null: none */
+/**
+ * From a cluster of which no node can be asked.
+ * @param path the shortest one that is known; null: none
+ */
 function routeByLinks(
   from: string,
   to: string,

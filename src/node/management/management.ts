@@ -1,6 +1,6 @@
 /**
- * The fabric as this node knows it, for the management API and the dashboard. What is known here is answered at once; for what only other nodes
- * know, they are asked.
+ * The fabric as this node knows it, for the management API and the dashboard. What is known here is
+ * answered at once; for what only other nodes know, they are asked.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { LinkState } from '../../fabric/index.ts'
@@ -159,7 +159,11 @@ export class NodeManagement {
     return this.#records.table.row(nodeId)?.cluster_id
   }
 
-  /** What is known of a node, and what is wrong with it. @param asked its name or its URL. @throws RequestRefusal where several have the name */
+  /**
+   * What is known of a node, and what is wrong with it.
+   * @param asked its name or its URL.
+   * @throws RequestRefusal where several have the name
+   */
   explainPeer(asked: string): Explanation {
     const id = resolveNode(this.#records.table, asked) ?? asked
     const { evidence = [], ...explanation } = this.#explain.peer(id)

@@ -1,6 +1,7 @@
 /**
- * Questions to other nodes. Each answers for itself, with the same words that it uses for its own dashboard. However many ask for the same, it is asked
- * once in a while; a node that is slow, or gone, costs a moment and no more.
+ * Questions to other nodes. Each answers for itself, with the same words that it uses for its own
+ * dashboard. However many ask for the same, it is asked once in a while; a node that is slow, or
+ * gone, costs a moment and no more.
  */
 import type { Clock, Random } from '../../base/index.ts'
 import type { Catalog } from '../../fabric/index.ts'
@@ -129,7 +130,10 @@ export function createAsking<A extends Answers>({
   }
 }
 
-/** @param answers undefined while the node measures nothing. @param about the node, for those who list it */
+/**
+ * @param answers undefined while the node measures nothing.
+ * @param about the node, for those who list it
+ */
 export function reportFunction(
   answers: () => Answers | undefined,
   about: readonly string[],

@@ -1,4 +1,7 @@
-/** What this node keeps of itself and of the others without asking them: their list, numbers over time, and what they did before they were lost. */
+/**
+ * What this node keeps of itself and of the others without asking them: their list, numbers over
+ * time, and what they did before they were lost.
+ */
 import type { Cancel } from '../../base/index.ts'
 import { queueSystem } from '../../systems/queue/index.ts'
 import type { NodeRow, Vitals } from '../../wire/index.ts'
@@ -102,7 +105,10 @@ export class NodeRecords {
     this.#lastWork.stop()
   }
 
-  /** For charts, by scope, the most important first. Called every few seconds: rates are counted then. */
+  /**
+   * For charts, by scope, the most important first. Called every few seconds: rates are counted
+   * then.
+   */
   *#ownNumbers(): Scopes {
     const { host, nodeId } = this.#running
     this.work.look()

@@ -1,4 +1,7 @@
-/** What this node answers about itself: to its own dashboard, and to those of other nodes (node-queries.ts). */
+/**
+ * What this node answers about itself: to its own dashboard, and to those of other nodes
+ * (node-queries.ts).
+ */
 import type { ResolveQuestion } from '../../http-api/index.ts'
 import { commands, type Refusal } from '../../telemetry/index.ts'
 import type { CallOutcomeKind, RefusalRow } from '../../wire/index.ts'

@@ -1,4 +1,7 @@
-/** What the systems of this node answer about themselves: to its own dashboard, and to those of other nodes. */
+/**
+ * What the systems of this node answer about themselves: to its own dashboard, and to those of
+ * other nodes.
+ */
 import type { SystemRow } from '../../wire/index.ts'
 import type { ListedTable, Systems } from '../wiring/systems.ts'
 import type { DetailSources } from './nodes/node-detail.ts'

@@ -1,4 +1,7 @@
-/** Where the built dashboard is. A package has it; a checkout builds it when it is first asked for, and again when its sources have changed. */
+/**
+ * Where the built dashboard is. A package has it; a checkout builds it when it is first asked for,
+ * and again when its sources have changed.
+ */
 import { execFile } from 'node:child_process'
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import path from 'node:path'
@@ -15,7 +18,10 @@ const LINES_SHOWN = 5
 
 let building: Promise<unknown> | undefined
 
-/** Undefined: there is none. @throws Error with what the build said (by way of the promise) */
+/**
+ * Undefined: there is none.
+ * @throws Error with what the build said (by way of the promise)
+ */
 export async function pageFolder(): Promise<string | undefined> {
   const sources = [path.join(root, 'ui'), path.join(root, 'src', 'wire')]
   if (

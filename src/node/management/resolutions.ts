@@ -1,4 +1,7 @@
-/** Explanations as the management API answers them: where something goes, with candidates that are alike as one. */
+/**
+ * Explanations as the management API answers them: where something goes, with candidates that are
+ * alike as one.
+ */
 import type { ExplainedCandidate, Explanation } from '../../telemetry/index.ts'
 import type {
   CandidateGroup,

@@ -1,8 +1,10 @@
 /**
- * Who has acknowledged a problem, on the pages of all nodes. The nodes that see the problem are informed. They silence their alerts about it, and
- * report who has acknowledged it together with the problem. The same holds for an acknowledgement that is taken back.
+ * Who has acknowledged a problem, on the pages of all nodes. The nodes that see the problem are
+ * informed. They silence their alerts about it, and report who has acknowledged it together with
+ * the problem. The same holds for an acknowledgement that is taken back.
  *
- * They get only the id of the problem, and ask the node where it was acknowledged for the name: a call from elsewhere can not make one up.
+ * They get only the id of the problem, and ask the node where it was acknowledged for the name: a
+ * call from elsewhere can not make one up.
  */
 
 import { type Cancel, type Env, memberAt } from '../../base/index.ts'
@@ -16,11 +18,17 @@ import type { Asking } from './node-queries.ts'
 type About = {
   readonly from: string
   readonly id: string
-  /** Tells two changes of one problem apart: the same question would not be asked again at once. Nodes of release 0.2.0 leave it out. */
+  /**
+   * Tells two changes of one problem apart: the same question would not be asked again at once.
+   * Nodes of release 0.2.0 leave it out.
+   */
   readonly at?: number
 }
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type AcknowledgementAnswers = {
   /** Somebody has acknowledged a problem at another node. */
   hearAcknowledged(about: About): Promise<void>
@@ -102,7 +110,10 @@ export function createSharedAcknowledgements(deps: SharedAcknowledgementDeps) {
   }
 }
 
-/** Who it was and from where, for people who read it at other machines. @param nodeName of the node that was asked */
+/**
+ * Who it was and from where, for people who read it at other machines.
+ * @param nodeName of the node that was asked
+ */
 export function placeOf(
   { actor, address }: Pick<Acknowledging, 'actor' | 'address'>,
   nodeName: string,
@@ -111,7 +122,10 @@ export function placeOf(
   return actor === LOCAL_ACTOR ? place : `${actor}, from ${place}`
 }
 
-/** What another node answers may be anything. @param now by the clock of this one */
+/**
+ * What another node answers may be anything.
+ * @param now by the clock of this one
+ */
 function termsIn(given: unknown, now: number): AcknowledgementTerms {
   const [note, observedAt, until] = ['note', 'observed_at', 'until'].map((name) =>
     memberAt(given, name),

@@ -1,4 +1,6 @@
-/** The page of a system, as the management API answers it: nothing but what its definition declares. */
+/**
+ * The page of a system, as the management API answers it: nothing but what its definition declares.
+ */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import type { SystemPage } from '../../wire/index.ts'
 import { chartName } from './history/system-metrics.ts'

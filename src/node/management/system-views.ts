@@ -1,4 +1,7 @@
-/** What systems contribute to the dashboard by their definitions: pages with tables over all nodes, charts, and explanations. */
+/**
+ * What systems contribute to the dashboard by their definitions: pages with tables over all nodes,
+ * charts, and explanations.
+ */
 import {
   type Gathered,
   type ManagementViews,
@@ -40,7 +43,10 @@ function someOfEachCluster(rows: readonly NodeRow[]): readonly NodeRow[] {
   )
 }
 
-/** Whom to ask for their rows: those that have some, by what they announce, by what is known here, or by their problems. */
+/**
+ * Whom to ask for their rows: those that have some, by what they announce, by what is known here,
+ * or by their problems.
+ */
 function askedFor(
   { details, others, problems }: FabricSources,
   { codes, isOfCluster = false }: ListedTable,
@@ -58,7 +64,10 @@ function askedFor(
   return idsOf(isOfCluster ? someOfEachCluster(asked) : asked)
 }
 
-/** The rows of one table, of all nodes. Those that have such a thing and do not answer are listed without their values. */
+/**
+ * The rows of one table, of all nodes. Those that have such a thing and do not answer are listed
+ * without their values.
+ */
 async function rowsOfAll(sources: FabricSources, type: string): Promise<Gathered<SystemRow>> {
   const { asking, details, systems } = sources
   const table = systems.tables.find((one) => one.type === type)

@@ -13,7 +13,10 @@ const NAMESPACE = 'alerts.acknowledged'
 /** Until then a cause that lasts has shown again, also one that is measured over minutes. */
 export const REMEMBERED_MS = 600_000
 
-/** Returns how to stop. @throws StorageError (by way of the promise) */
+/**
+ * Returns how to stop.
+ * @throws StorageError (by way of the promise)
+ */
 export async function keepAcknowledgements({
   alerts,
   env: { clock, log, timers },

@@ -1,4 +1,7 @@
-/** How the configuration stands: which policies there are, which of them apply, and what is doubtful about them. */
+/**
+ * How the configuration stands: which policies there are, which of them apply, and what is doubtful
+ * about them.
+ */
 import { createHash } from 'node:crypto'
 import type { PolicySettings } from '../../authorization/index.ts'
 import type { ConfigurationView } from '../../http-api/index.ts'

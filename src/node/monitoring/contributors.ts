@@ -1,4 +1,7 @@
-/** What has the largest part in a figure that is beyond its limit: an alert on a rate names it, or it would only say that something is wrong. */
+/**
+ * What has the largest part in a figure that is beyond its limit: an alert on a rate names it, or
+ * it would only say that something is wrong.
+ */
 
 import type {
   AlertMetric,
@@ -23,7 +26,9 @@ export interface ContributorDeps {
   }
   readonly refusals: Pick<RefusalLedger, 'of'>
   readonly monitor: Pick<UnifiedMonitor, 'metrics'>
-  /** Dead letters of all queues when their number last rose, and when that was seen, Unix seconds. */
+  /**
+   * Dead letters of all queues when their number last rose, and when that was seen, Unix seconds.
+   */
   readonly deaths: { total: number; at: number }
 }
 
@@ -67,7 +72,8 @@ function mostFailures({
   const total = Math.max(largest.total, inSystems)
   // With less, the others go on without it.
   const isMost = failed >= SHARE_MIN * total
-  // The ledger knows more of a call that was refused here: who had the function, and what became of it.
+  // The ledger knows more of a call that was refused here: who had the function, and what became of
+  // it.
   const [refused] = refusals.of('call', fun)
   const isRefused = refused !== undefined && last_at - refused.last_at < REFUSED_WITHIN_SECONDS
   const why = isRefused ? `refused, ${refused.detail}` : reason

@@ -1,7 +1,8 @@
 /**
  * Profiles of the process for debugging: a CPU profile and a heap snapshot.
  *
- * One at a time for the whole process, however many nodes run in it: each holds the process up, and two would measure one another.
+ * One at a time for the whole process, however many nodes run in it: each holds the process up, and
+ * two would measure one another.
  */
 import type { Session } from 'node:inspector/promises'
 import type { Readable } from 'node:stream'
@@ -70,7 +71,10 @@ function claim(what: string): () => void {
   }
 }
 
-/** A session whose profiler runs. @throws EvidenceRefusedError where the inspector is built out of the runtime */
+/**
+ * A session whose profiler runs.
+ * @throws EvidenceRefusedError where the inspector is built out of the runtime
+ */
 async function profiling(): Promise<Session> {
   let session: Session | undefined
   try {

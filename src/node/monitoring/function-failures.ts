@@ -1,4 +1,7 @@
-/** Functions of this node that throw, as the doctor and the lists of functions show them. Errors that blame the caller are left out. */
+/**
+ * Functions of this node that throw, as the doctor and the lists of functions show them. Errors
+ * that blame the caller are left out.
+ */
 import type { Clock } from '../../base/index.ts'
 import type { Caller, RegisteredFunction } from '../../rpc/index.ts'
 import { createFailureWatch } from '../../telemetry/index.ts'

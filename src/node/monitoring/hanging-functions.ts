@@ -1,4 +1,7 @@
-/** Functions of this node whose calls do not end, as the doctor hears of them. Those of the node itself wait for others. */
+/**
+ * Functions of this node whose calls do not end, as the doctor hears of them. Those of the node
+ * itself wait for others.
+ */
 import type { RegisteredFunction } from '../../rpc/index.ts'
 import type { HangingFacts } from '../../telemetry/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'

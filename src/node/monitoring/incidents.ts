@@ -1,4 +1,7 @@
-/** Incidents that alerts have opened at others, over restarts: each is resolved, also if its node was down when its cause ended. */
+/**
+ * Incidents that alerts have opened at others, over restarts: each is resolved, also if its node
+ * was down when its cause ended.
+ */
 import type { Env } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
 import type { Incident, Notifier } from '../../telemetry/index.ts'

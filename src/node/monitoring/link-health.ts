@@ -5,7 +5,9 @@ import { type ConnectionHealth, EndpointHealth } from '../../transport/index.ts'
 
 export type LinkHealth = ReturnType<typeof createLinkHealth>
 
-/** Endpoints without a link that are still shown, so that one who comes and goes keeps its count. */
+/**
+ * Endpoints without a link that are still shown, so that one who comes and goes keeps its count.
+ */
 const CLOSED_KEPT_MAX = 100
 
 export function createLinkHealth(clock: Clock) {

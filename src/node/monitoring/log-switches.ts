@@ -1,4 +1,7 @@
-/** Level and debug scopes of the log, as operators change them while the node runs: until it restarts, or for a time. */
+/**
+ * Level and debug scopes of the log, as operators change them while the node runs: until it
+ * restarts, or for a time.
+ */
 import type { Cancel, Env, LogLevel } from '../../base/index.ts'
 import type { Log, LogSnapshot } from '../../telemetry/index.ts'
 import type { LogStatus } from '../../wire/index.ts'
@@ -59,7 +62,10 @@ export class LogSwitches {
     this.#apply(wanted)
   }
 
-  /** A second change meanwhile takes the place of the first, and ends with the state from before both. */
+  /**
+   * A second change meanwhile takes the place of the first, and ends with the state from before
+   * both.
+   */
   changeFor(ms: number, wanted: LogSetting): void {
     const former = this.lasting
     this.#temporary?.cancel()
@@ -71,7 +77,10 @@ export class LogSwitches {
     this.#apply(wanted)
   }
 
-  /** Ends a change for a time. @returns false if there is none */
+  /**
+   * Ends a change for a time.
+   * @returns false if there is none
+   */
   restore(): boolean {
     if (this.#temporary === undefined) return false
     const { cancel, former } = this.#temporary

@@ -1,6 +1,7 @@
 /**
- * What a node measures from its creation on: requests, publications, the links to peers and what became of calls over them, and the history of
- * all that. The parts of the node report here; telemetry.ts draws conclusions from it.
+ * What a node measures from its creation on: requests, publications, the links to peers and what
+ * became of calls over them, and the history of all that. The parts of the node report here;
+ * telemetry.ts draws conclusions from it.
  */
 import { type Env, SlidingWindow } from '../../base/index.ts'
 import {
@@ -38,7 +39,10 @@ import { createLinkHealth, type LinkHealth } from './link-health.ts'
 export interface MetersDeps {
   readonly env: Env
   readonly settings: Settings
-  /** Functions that wait for something to come: how long they take says nothing about this node or a link. */
+  /**
+   * Functions that wait for something to come: how long they take says nothing about this node or a
+   * link.
+   */
   readonly waitingFunctions: ReadonlySet<string>
   connections(): number
   subscribers(): number
@@ -63,7 +67,10 @@ export class Meters implements RequestObserver {
   readonly failures: FunctionFailures
   /** Functions of this node whose calls do not end. */
   readonly hangs: HangWatch
-  /** Foreign nodes by what the federation policy made of them; undefined where `emit_federation_metrics` is off. */
+  /**
+   * Foreign nodes by what the federation policy made of them; undefined where
+   * `emit_federation_metrics` is off.
+   */
   readonly federationDecisions: Record<string, number> | undefined
   readonly #waitingFunctions: ReadonlySet<string>
   readonly #clusterId: Settings['clusterId']
@@ -196,7 +203,10 @@ export class Meters implements RequestObserver {
     })
   }
 
-  /** A message was published here: to so many subscribers of this node. @param nowMs monotonic, when that was done */
+  /**
+   * A message was published here: to so many subscribers of this node.
+   * @param nowMs monotonic, when that was done
+   */
   published(
     topic: string,
     messageId: string,
@@ -237,7 +247,10 @@ export class Meters implements RequestObserver {
     this.events.report({ kind: 'circuit_breaker', id: `breaker ${peer}`, endpoint: peer, state })
   }
 
-  /** A node was refused as a peer. @param verdict of the federation policy, where that was the reason */
+  /**
+   * A node was refused as a peer.
+   * @param verdict of the federation policy, where that was the reason
+   */
   peerRefused(verdict: string | undefined): void {
     if (verdict !== undefined) this.decided(verdict)
   }

@@ -1,5 +1,6 @@
 /**
- * Monitoring of a running node: measures from the start to the stop, and serves what it knows over HTTP where the node has real sockets.
+ * Monitoring of a running node: measures from the start to the stop, and serves what it knows over
+ * HTTP where the node has real sockets.
  */
 import type { TLSSocket } from 'node:tls'
 import { type Env, hostForUrl } from '../../base/index.ts'

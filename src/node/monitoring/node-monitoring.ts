@@ -1,4 +1,6 @@
-/** Monitoring of a running node: conclusions from what it measures, and the service that shows them. */
+/**
+ * Monitoring of a running node: conclusions from what it measures, and the service that shows them.
+ */
 import type { Cancel } from '../../base/index.ts'
 import {
   type AlertHistoryRecord,
@@ -28,7 +30,9 @@ import { QuietAlerts } from './quiet-alerts.ts'
 import { NodeTelemetry } from './telemetry.ts'
 import { nodeViews } from './views.ts'
 
-/** How long a node that stores nothing waits for others to close the incidents that it opened there. */
+/**
+ * How long a node that stores nothing waits for others to close the incidents that it opened there.
+ */
 const RESOLVING_MS = 3_000
 /** As often as a node looks at its problems. */
 const REVIEW_MS = 5_000

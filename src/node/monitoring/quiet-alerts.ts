@@ -1,7 +1,9 @@
 /**
- * Keeps alerts of planned work from people. Whoever is notified hears of an alert once it is silenced no more, if it lasts.
+ * Keeps alerts of planned work from people. Whoever is notified hears of an alert once it is
+ * silenced no more, if it lasts.
  *
- * While something is silenced, new alerts wait for some seconds: what they come of is known only after the next looks at the fabric.
+ * While something is silenced, new alerts wait for some seconds: what they come of is known only
+ * after the next looks at the fabric.
  */
 import type { Clock } from '../../base/index.ts'
 import type { AlertEvent, AlertHistoryRecord, Alerts, Notifier } from '../../telemetry/index.ts'
@@ -20,7 +22,10 @@ const WAIT_MS = 10_000
 
 export class QuietAlerts {
   readonly #deps: QuietAlertsDeps
-  /** Alerts that the notifier does not know, or takes for attended, by their ids: since when, monotonic ms. */
+  /**
+   * Alerts that the notifier does not know, or takes for attended, by their ids: since when,
+   * monotonic ms.
+   */
   readonly #held = new Map<string, number>()
 
   constructor(deps: QuietAlertsDeps) {

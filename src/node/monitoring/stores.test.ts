@@ -13,14 +13,20 @@ const MINUTE_MS = 60_000
 /** Together enough to fill every store of events well before the end. */
 const PEERS_PER_SECOND = 6
 const CALLS_PER_PEER = 20
-/** Of what can be reached, between two looks at full stores. What keeps a hundred bytes of each call would grow by three times as much. */
+/**
+ * Of what can be reached, between two looks at full stores. What keeps a hundred bytes of each call
+ * would grow by three times as much.
+ */
 const GROWTH_BYTES_MAX = 1_000_000
 
 type ConnectionEvent = Parameters<
   Parameters<RunningFabric['fabric']['peers']['events']['observe']>[0]
 >[0]
 
-/** What a running node measures, in virtual time, of a fabric whose peers come and go as the test says. */
+/**
+ * What a running node measures, in virtual time, of a fabric whose peers come and go as the test
+ * says.
+ */
 function setup() {
   const env = createVirtualEnv({ seed: 36 })
   let observer: ((event: ConnectionEvent) => void) | undefined
@@ -70,7 +76,10 @@ function setup() {
     link: 'dialed',
   } as const
 
-  /** A second of peers that come, are called, and are lost, and of publications; one call in ten fails. */
+  /**
+   * A second of peers that come, are called, and are lost, and of publications; one call in ten
+   * fails.
+   */
   function work(second: number): void {
     for (let number = 0; number < PEERS_PER_SECOND; number++) {
       const id = `${second} ${number}`
@@ -150,7 +159,8 @@ describe('what telemetry remembers', () => {
       idle.running_requests?.entries,
       idle.alert_history?.entries,
     ]).toEqual([0, 0, 0])
-    // Of what it does itself there is so much: a look at each of four systems every ten seconds, and the start.
+    // Of what it does itself there is so much: a look at each of four systems every ten seconds,
+    // and the start.
     expect([idle.upkeep_events?.entries, idle.chains?.entries, idle.timelines?.entries]).toEqual([
       241, 241, 241,
     ])

@@ -1,4 +1,7 @@
-/** What telemetry remembers, and how much of it there is room for: a store beyond its bound would be a leak. */
+/**
+ * What telemetry remembers, and how much of it there is room for: a store beyond its bound would be
+ * a leak.
+ */
 import type { StoreFigures } from '../../http-api/index.ts'
 import type { NodeTelemetry } from './telemetry.ts'
 

@@ -1,6 +1,6 @@
 /**
- * What follows from what a running node measures: one view over all systems and its history, the performance of the cluster, the alerts and who
- * is notified of them. monitoring/views.ts shows it.
+ * What follows from what a running node measures: one view over all systems and its history, the
+ * performance of the cluster, the alerts and who is notified of them. monitoring/views.ts shows it.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { ConnectionEvent } from '../../fabric/index.ts'
@@ -37,12 +37,15 @@ type LostConnection = Extract<ConnectionEvent, { readonly type: 'connection_lost
 /** How often the links to peers are looked at for their status and round trip. */
 const LINK_LOOK_MS = 5_000
 
-/** Operations in five minutes below which their latency and the share that failed say nothing: one slow or mistyped call on a quiet node must not raise an alert. */
+/**
+ * Operations in five minutes below which their latency and the share that failed say nothing: one
+ * slow or mistyped call on a quiet node must not raise an alert.
+ */
 const JUDGED_OPERATIONS_MIN = 20
 
 /**
- * Records of five seconds until there is a normal throughput to fall below: each looks back a minute, so that the first five of them would be five
- * views of one burst.
+ * Records of five seconds until there is a normal throughput to fall below: each looks back a
+ * minute, so that the first five of them would be five views of one burst.
  */
 const THROUGHPUT_SAMPLES_MIN = 60
 
@@ -50,8 +53,10 @@ const THROUGHPUT_SAMPLES_MIN = 60
 const JUDGED_FAILURES_MIN = 5
 
 /**
- * The measurements as alerts judge them. A figure of too few operations counts as good, so that its alert ends.
- * @param forbidden failures that show a caller without the right: no fault of the node, and any visitor of a page can cause them
+ * The measurements as alerts judge them. A figure of too few operations counts as good, so that its
+ * alert ends.
+ * @param forbidden failures that show a caller without the right: no fault of the node, and any
+ *   visitor of a page can cause them
  */
 function judged(
   measured: ClusterMeasurements,
@@ -165,7 +170,9 @@ export class NodeTelemetry {
     this.notifier.stop()
   }
 
-  /** Links that were open before this observer started, and from now on those that open and close. */
+  /**
+   * Links that were open before this observer started, and from now on those that open and close.
+   */
   #followLinks(): void {
     const { fabric, host } = this.#running
     const { events: connections, sender } = fabric.peers

@@ -1,6 +1,7 @@
 /**
- * An alert for each node that vanished without a goodbye. One that left in good order is none, and one that is back within a moment is none either:
- * restarting the nodes of a fabric one by one, even by force, raises no alert.
+ * An alert for each node that vanished without a goodbye. One that left in good order is none, and
+ * one that is back within a moment is none either: restarting the nodes of a fabric one by one,
+ * even by force, raises no alert.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { Membership } from '../../fabric/index.ts'

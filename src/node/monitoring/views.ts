@@ -224,7 +224,10 @@ function knownNodes({ membership, peers }: Fabric): KnownNode[] {
   })
 }
 
-/** This node, its peers, and who of them is linked to it; of links among others it knows nothing, which matters from two others on. */
+/**
+ * This node, its peers, and who of them is linked to it; of links among others it knows nothing,
+ * which matters from two others on.
+ */
 function graphOf({ meters, running, telemetry }: ViewsDeps): GraphView {
   const { fabric, host, nodeId } = running
   const { settings } = host

@@ -1,4 +1,7 @@
-/** The doctor's rules for machines: a process that keeps failing or is stuck, and a reload that was given up. */
+/**
+ * The doctor's rules for machines: a process that keeps failing or is stuck, and a reload that was
+ * given up.
+ */
 import {
   doctorOf,
   type Examination,

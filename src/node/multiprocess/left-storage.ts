@@ -1,10 +1,16 @@
-/** Storage of processes that a machine no longer has. A node that ran beside it would leave its messages undelivered, unnoticed. */
+/**
+ * Storage of processes that a machine no longer has. A node that ran beside it would leave its
+ * messages undelivered, unnoticed.
+ */
 import { join } from 'node:path'
 import { processDirectories } from '../../storage/index.ts'
 import { type StorageSettings, storageDirectory } from '../persistence/storage-directory.ts'
 import { ProcessesError } from './errors.ts'
 
-/** @param count of the processes that run now; 1 for a node that runs alone. @throws ProcessesError */
+/**
+ * @param count of the processes that run now; 1 for a node that runs alone.
+ * @throws ProcessesError
+ */
 export function refuseLeftStorage(settings: StorageSettings, count: number): void {
   if (settings.persistenceConfig?.mode !== 'sqlite') return
   const directory = storageDirectory(settings)

@@ -14,7 +14,10 @@ export interface MachineView {
   readonly report: MachineReport
   /** Undefined before the start. */
   readonly callCounts: Readonly<CallCounts> | undefined
-  /** Called before the node opens its storage. Blocks until the process before this one has closed it. */
+  /**
+   * Called before the node opens its storage. Blocks until the process before this one has closed
+   * it.
+   */
   takeStorage(): void
   /** Resolves with true in the first process that asks for a key with this time or a later one. */
   claim(key: string, dueMs: number): Promise<boolean>

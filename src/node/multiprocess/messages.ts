@@ -1,11 +1,15 @@
 /**
- * What the supervisor of a machine and its processes send each other, over the channel of `node:cluster`. A reload may bring a newer release
- * under an older supervisor, and beside older processes: add messages and members, and change none.
+ * What the supervisor of a machine and its processes send each other, over the channel of
+ * `node:cluster`. A reload may bring a newer release under an older supervisor, and beside older
+ * processes: add messages and members, and change none.
  */
 
 /** In the environment of each process: its number, from 1. Programs may read it. */
 export const PROCESS_VARIABLE = 'MPREG_PROCESS'
-/** The process id of the supervisor. Children of a program inherit the variables, and have another parent. */
+/**
+ * The process id of the supervisor. Children of a program inherit the variables, and have another
+ * parent.
+ */
 export const SUPERVISOR_VARIABLE = 'MPREG_SUPERVISOR_PID'
 
 /** How often a process whose node runs sends `alive`. */

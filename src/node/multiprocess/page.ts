@@ -1,4 +1,7 @@
-/** What the dashboard shows of machines. Each process knows the report of its supervisor, so one that is down still has its row. */
+/**
+ * What the dashboard shows of machines. Each process knows the report of its supervisor, so one
+ * that is down still has its row.
+ */
 import type { SystemPage, SystemTableRow } from '../../systems/contract/index.ts'
 import { isFailing } from './doctor.ts'
 import type { MachineView } from './machine-view.ts'

@@ -60,7 +60,8 @@ export function processSettings(
     given.advertisedUrls.some((advertised) => portOf(advertised) === portOf(url))
   const isOwn = (url: string): boolean =>
     sharedNames.some((name) => isSameNodeUrl(ownUrl(name, number), url))
-  // A node refuses a group that does not list it. The first process keeps the list, and so reports a wrong one.
+  // A node refuses a group that does not list it. The first process keeps the list, and so reports
+  // a wrong one.
   const ifMember = (members: readonly string[]): readonly string[] =>
     number === 1 || members.some(isOwn) ? members : []
   const settings: Settings = {
@@ -91,7 +92,9 @@ function identityOf(given: Settings, number: number): Pick<Settings, 'name' | 'p
   }
 }
 
-/** Each process advertises a port of its own, which it can derive only from one that it listens on. */
+/**
+ * Each process advertises a port of its own, which it can derive only from one that it listens on.
+ */
 function checkAdvertised({ advertisedUrls, listen }: Settings, sharedPort: number): void {
   const listened = [sharedPort, ...listen.map(portOf)]
   const foreign = advertisedUrls.find((url) => portOf(url) === 0 || !listened.includes(portOf(url)))

@@ -1,4 +1,7 @@
-/** The servers of this process that share their port with the other processes: those of the node, and those of the program. */
+/**
+ * The servers of this process that share their port with the other processes: those of the node,
+ * and those of the program.
+ */
 import { subscribe } from 'node:diagnostics_channel'
 import type { Server as HttpServer, ServerResponse } from 'node:http'
 import type { ListenOptions, Server } from 'node:net'
@@ -17,12 +20,18 @@ export class SharedServers {
     })
   }
 
-  /** The supervisor passes a connection that a full server refuses to another process. So this needs one that serves. */
+  /**
+   * The supervisor passes a connection that a full server refuses to another process. So this needs
+   * one that serves.
+   */
   refuseNew(): void {
     for (const server of this.#servers) server.maxConnections = 0
   }
 
-  /** HTTP clients connect anew after their next answer. To close a busy connection between two requests would fail the second. */
+  /**
+   * HTTP clients connect anew after their next answer. To close a busy connection between two
+   * requests would fail the second.
+   */
   endKeepAlive(): void {
     subscribe('http.server.request.start', (message) => {
       const { response } = message as { response: ServerResponse }

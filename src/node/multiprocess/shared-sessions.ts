@@ -1,6 +1,7 @@
 /**
- * Sign-ins to a dashboard on a shared port, where each request of a browser may reach another process. Each is a file in the directory of the
- * machine, encrypted with the secret of its cookie: the file alone reveals no token.
+ * Sign-ins to a dashboard on a shared port, where each request of a browser may reach another
+ * process. Each is a file in the directory of the machine, encrypted with the secret of its cookie:
+ * the file alone reveals no token.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'

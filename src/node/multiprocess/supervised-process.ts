@@ -1,6 +1,7 @@
 /**
- * What a node does as one process of a machine: it takes its place, waits for its turn, serves the shared ports, and leaves them to the others
- * before it ends. The first node of a supervised program is that node.
+ * What a node does as one process of a machine: it takes its place, waits for its turn, serves the
+ * shared ports, and leaves them to the others before it ends. The first node of a supervised
+ * program is that node.
  */
 import cluster from 'node:cluster'
 import { rmSync } from 'node:fs'
@@ -31,21 +32,33 @@ interface StoppableNode {
 const DRAIN_SECONDS = 30
 /** How long a process waits for its links to the others, before it serves without them. */
 const LINKING_MS = 10_000
-/** A signal to the whole process group reaches the supervisor too. Its report of that comes within this time. */
+/**
+ * A signal to the whole process group reaches the supervisor too. Its report of that comes within
+ * this time.
+ */
 const SIGNAL_MS = 50
 /** Clients that connect for a single request finish within this time. */
 const NOTICE_MS = 500
-/** How long the servers of the program may keep requests, before the program gets its signal. Some, such as event streams, never end. */
+/**
+ * How long the servers of the program may keep requests, before the program gets its signal. Some,
+ * such as event streams, never end.
+ */
 const REQUESTS_MS = 3_000
 /** What the program may take to end after its node has stopped. */
 const PROGRAM_ENDS_MS = 10_000
-/** A member of a coordination group agrees with other machines too, so it gets this lead when a schedule is due. */
+/**
+ * A member of a coordination group agrees with other machines too, so it gets this lead when a
+ * schedule is due.
+ */
 const MEMBER_LEAD_MS = 2_000
 const LOOK_MS = 10
 
 let isTaken = false
 
-/** Undefined for the second node of a program: it runs as any other. @throws ProcessesError */
+/**
+ * Undefined for the second node of a program: it runs as any other.
+ * @throws ProcessesError
+ */
 export async function takePlace(given: Settings): Promise<SupervisedProcess | undefined> {
   if (isTaken) return undefined
   isTaken = true
@@ -74,7 +87,9 @@ export class SupervisedProcess implements MachineView {
   #ownerOfStorage: (() => string | undefined) | undefined
   #heartbeat: NodeJS.Timeout | undefined
   #isEnding = false
-  /** Whether the program has had its signal, and listens to it. A second one would end it at once. */
+  /**
+   * Whether the program has had its signal, and listens to it. A second one would end it at once.
+   */
   #signal: 'none' | 'handled' | 'unhandled' = 'none'
   readonly #stopped = Promise.withResolvers<void>()
   #isReplaced = false
@@ -144,8 +159,8 @@ export class SupervisedProcess implements MachineView {
   }
 
   /**
-   * A program may use its storage before it starts its node, as `node.queues.create` does. Its turn then begins here. Such a use can not wait for
-   * a promise, so the thread sleeps.
+   * A program may use its storage before it starts its node, as `node.queues.create` does. Its turn
+   * then begins here. Such a use can not wait for a promise, so the thread sleeps.
    */
   takeStorage(): void {
     const predecessor = this.report.processes[this.number - 1]?.id ?? this.#assignment.id
@@ -175,7 +190,10 @@ export class SupervisedProcess implements MachineView {
     await this.#calls.open()
   }
 
-  /** Opens the shared ports once the node knows what the other processes know: a client that came earlier would miss functions. */
+  /**
+   * Opens the shared ports once the node knows what the other processes know: a client that came
+   * earlier would miss functions.
+   */
   async serve(listeners: Pick<Listeners, 'share'>): Promise<void> {
     const running = this.#running as RunningFabric
     const { fabric, host, remote } = running
@@ -196,7 +214,10 @@ export class SupervisedProcess implements MachineView {
     ).unref()
   }
 
-  /** The node can not start. The process ends even if its program catches the error: only a new one can take its place. */
+  /**
+   * The node can not start. The process ends even if its program catches the error: only a new one
+   * can take its place.
+   */
   failed(error: unknown): void {
     this.#channel.failing(error)
     this.close()
@@ -204,18 +225,27 @@ export class SupervisedProcess implements MachineView {
     setTimeout(() => process.exit(1), PROGRAM_ENDS_MS).unref()
   }
 
-  /** Moves the clients to the other processes, and waits for what runs here. The node calls it before it stops. */
+  /**
+   * Moves the clients to the other processes, and waits for what runs here. The node calls it
+   * before it stops.
+   */
   leave(): Promise<void> {
     this.#leaving ??= this.#leave()
     return this.#leaving
   }
 
-  /** Answers what is still open at other processes. Called while the connections of clients are open. */
+  /**
+   * Answers what is still open at other processes. Called while the connections of clients are
+   * open.
+   */
   close(): void {
     this.#calls?.close()
   }
 
-  /** The node has stopped, whoever asked for it. The program may go on; if it has nothing else to do, it ends and is started again. */
+  /**
+   * The node has stopped, whoever asked for it. The program may go on; if it has nothing else to
+   * do, it ends and is started again.
+   */
   stopped(): void {
     clearInterval(this.#heartbeat)
     this.#stopped.resolve()

@@ -76,7 +76,9 @@ export class SupervisorChannel {
     return this.#mayStart.promise
   }
 
-  /** Without a supervisor every claim is granted: a scheduled message may come twice, but it comes. */
+  /**
+   * Without a supervisor every claim is granted: a scheduled message may come twice, but it comes.
+   */
   async claim(key: string, dueMs: number): Promise<boolean> {
     if (!process.connected) return true
     this.send({ mpreg: 'claim', key, dueMs })

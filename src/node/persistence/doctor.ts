@@ -1,4 +1,7 @@
-/** The doctor's rules for storage: a damaged file, a node with little or no room for messages, and a database that is away. */
+/**
+ * The doctor's rules for storage: a damaged file, a node with little or no room for messages, and a
+ * database that is away.
+ */
 import type { FactsOf } from '../../telemetry/index.ts'
 import { commands, doctorOf, type Examination, factsOf, rule } from '../../telemetry/index.ts'
 
@@ -15,7 +18,10 @@ const storageFacts = record({
   disk: optional(record({ bytes: number, free_bytes: number, kept_free_bytes: number })),
   /** The node met damage while it ran. Absent: it did not, or is of an older version. */
   is_damaged: optional(flag),
-  /** Since when it has been full without a break. Absent: it is not, or the node is of an older version. */
+  /**
+   * Since when it has been full without a break. Absent: it is not, or the node is of an older
+   * version.
+   */
   full_since: optional(time),
 })
 export type StorageFacts = FactsOf<typeof storageFacts>

@@ -1,4 +1,6 @@
-/** Opens the storage that the settings of a node name. Most nodes have none, and do not load this. */
+/**
+ * Opens the storage that the settings of a node name. Most nodes have none, and do not load this.
+ */
 import {
   type NodeStorage,
   openMemoryStorage,

@@ -32,7 +32,10 @@ export interface PersistenceSnapshot {
 const NAMESPACE = 'mpreg:fabric'
 const CATALOG_KEY = 'fabric.catalog.snapshot'
 const SAVE_MS = 60_000
-/** Entries are renewed in quiet hours without a change. What is stored must not be older than the part of their life that a restart takes. */
+/**
+ * Entries are renewed in quiet hours without a change. What is stored must not be older than the
+ * part of their life that a restart takes.
+ */
 const AGE_SHARE_MAX = 0.5
 const MEASURE_MS = 2_000
 
@@ -151,7 +154,11 @@ function withoutNode(snapshot: CatalogSnapshot, nodeId: string): CatalogSnapshot
   return Object.fromEntries(others) as CatalogSnapshot
 }
 
-/** How full the storage is. Undefined: it has no file, or can not say. @param fullSince it was full the last time. @param now Unix seconds */
+/**
+ * How full the storage is. Undefined: it has no file, or can not say.
+ * @param fullSince it was full the last time.
+ * @param now Unix seconds
+ */
 async function usageOf(
   storage: NodeStorage | undefined,
   fullSince: number | undefined,

@@ -1,4 +1,7 @@
-/** Where the calls of this node run, once it knows other nodes. Until it has joined the fabric, they run here. */
+/**
+ * Where the calls of this node run, once it knows other nodes. Until it has joined the fabric, they
+ * run here.
+ */
 import type { Catalog, Dialing, Sync } from '../../fabric/index.ts'
 import type {
   Caller,

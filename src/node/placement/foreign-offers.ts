@@ -1,6 +1,7 @@
 /**
- * Functions and queues of clusters that this node does not allow. The catalog keeps them out; a request for one is answered with that
- * reason instead of "not found". They are not recorded as refusals: a neighbour passes all of them on, and they would fill the record.
+ * Functions and queues of clusters that this node does not allow. The catalog keeps them out; a
+ * request for one is answered with that reason instead of "not found". They are not recorded as
+ * refusals: a neighbour passes all of them on, and they would fill the record.
  */
 
 import { type Clock, copiedText } from '../../base/index.ts'

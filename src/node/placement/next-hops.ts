@@ -10,10 +10,16 @@ interface FailedDial {
   hop: string | undefined
 }
 
-/** A node that could not be dialed is not dialed again within this time if a neighbour leads there, ms. */
+/**
+ * A node that could not be dialed is not dialed again within this time if a neighbour leads there,
+ * ms.
+ */
 const RETRY_MS = 1_000
 const FAILED_DIALS_MAX = 10_000
-/** Nodes without this extension pass on only what they have a system for, or what the Python implementation knows. */
+/**
+ * Nodes without this extension pass on only what they have a system for, or what the Python
+ * implementation knows.
+ */
 const PASSES_ON = 'status/1'
 
 export class NextHops {
@@ -32,8 +38,9 @@ export class NextHops {
   }
 
   /**
-   * The next node on the way to `target`, which is no neighbour; undefined: there is none. Another cluster is reached by the routing plan. Within the
-   * own cluster, the target decides at which neighbour the search begins, so that detours spread.
+   * The next node on the way to `target`, which is no neighbour; undefined: there is none. Another
+   * cluster is reached by the routing plan. Within the own cluster, the target decides at which
+   * neighbour the search begins, so that detours spread.
    */
   find(
     target: string,
@@ -59,7 +66,10 @@ export class NextHops {
     return neighbours[sum % neighbours.length]
   }
 
-  /** Dials a node, and waits for the link. If the last dial failed and a neighbour leads there, it resolves with false at once; the dial goes on. */
+  /**
+   * Dials a node, and waits for the link. If the last dial failed and a neighbour leads there, it
+   * resolves with false at once; the dial goes on.
+   */
   async connect(id: string, context: DialContext): Promise<boolean> {
     const { dialing, nodeId, peers } = this.#fabric
     const failed = this.#failedDials
@@ -75,8 +85,9 @@ export class NextHops {
   }
 
   /**
-   * {@link find} for a message, which also dials its target where that is of this cluster. In a large cluster few nodes are linked with each other, and a
-   * message can run out of hops before it meets one that is linked with its target: the next one goes there directly.
+   * {@link find} for a message, which also dials its target where that is of this cluster. In a
+   * large cluster few nodes are linked with each other, and a message can run out of hops before it
+   * meets one that is linked with its target: the next one goes there directly.
    */
   towards(target: string, visited: readonly string[], cluster?: string): string | undefined {
     const hop = this.find(target, visited, cluster)
@@ -84,7 +95,10 @@ export class NextHops {
     return hop
   }
 
-  /** The neighbour to use instead of dialing a node, for a while after a dial has failed; undefined: dial it. */
+  /**
+   * The neighbour to use instead of dialing a node, for a while after a dial has failed; undefined:
+   * dial it.
+   */
   detour(id: string): string | undefined {
     const failed = this.#failedDials.get(id)
     if (failed === undefined || this.#env.clock.monotonic() - failed.atMs >= RETRY_MS)

@@ -13,7 +13,8 @@ export function nodeProblem(
     return { code: `node_${state}`, text: `its node has ${state}` }
   if (peers.sender.isConnected(id) || peers.statusOf(id)?.status !== 'disconnected')
     return undefined
-  // A node that is not suspected, and whose record lives, is a neighbour of some node, if not of this one: there is a way to it.
+  // A node that is not suspected, and whose record lives, is a neighbour of some node, if not of
+  // this one: there is a way to it.
   if (state !== 'suspect' && catalog.isVersioned(id)) return undefined
   return { code: 'node_disconnected', text: 'its node is disconnected' }
 }

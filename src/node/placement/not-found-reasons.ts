@@ -1,6 +1,7 @@
 /**
- * What a caller is told about a function that no known node can run: no more than it may discover. In a namespace that is hidden from the caller, the
- * answer does not show whether there is such a function.
+ * What a caller is told about a function that no known node can run: no more than it may discover.
+ * In a namespace that is hidden from the caller, the answer does not show whether there is such a
+ * function.
  */
 
 import {

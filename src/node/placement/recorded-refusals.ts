@@ -1,4 +1,7 @@
-/** Why no function was found for a command: reads the reasons from the refusal ledger, and records new ones there. */
+/**
+ * Why no function was found for a command: reads the reasons from the refusal ledger, and records
+ * new ones there.
+ */
 
 import type { NamespacePolicy } from '../../authorization/index.ts'
 import {
@@ -19,7 +22,10 @@ export interface RefusalSources {
   readonly foreign: ForeignOffers
 }
 
-/** Why a function that is not in the catalog was not let in, latest first; none if it was let in since and has gone. */
+/**
+ * Why a function that is not in the catalog was not let in, latest first; none if it was let in
+ * since and has gone.
+ */
 export function refusalsAtCatalog(
   name: string,
   { policy, refusals, removed }: Omit<RefusalSources, 'foreign'>,
@@ -34,13 +40,19 @@ export function refusalsAtCatalog(
     )
 }
 
-/** Whether the rules in force keep the name out for some cluster: refusals of the past say nothing once they are others. */
+/**
+ * Whether the rules in force keep the name out for some cluster: refusals of the past say nothing
+ * once they are others.
+ */
 function mayBeDenied(policy: NamespacePolicy, name: string): boolean {
   const rule = policy.ruleFor(name)
   return policy.enabled && (rule === undefined ? !policy.defaultAllow : rule.owners.length > 0)
 }
 
-/** Records a command for which there was no function, with the reason against the candidate that came nearest. */
+/**
+ * Records a command for which there was no function, with the reason against the candidate that
+ * came nearest.
+ */
 export function recordNotFound(
   { candidates, fun, summary }: NotFoundExplanation,
   selector: Selector,

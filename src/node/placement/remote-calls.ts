@@ -1,4 +1,7 @@
-/** Calls, publications and messages of systems between this node and others. Made once the node has joined the fabric. */
+/**
+ * Calls, publications and messages of systems between this node and others. Made once the node has
+ * joined the fabric.
+ */
 import { MessageRouter, nextHeaders, originHeaders, type PeerSender } from '../../fabric/index.ts'
 import { PubsubForwarding } from '../../pubsub/index.ts'
 import { type CallNode, createNodeCalls, Forwarder, Placements } from '../../rpc/index.ts'
@@ -15,7 +18,10 @@ import { nodeProblem } from './node-problem.ts'
 
 export type RemoteCallsSnapshot = ReturnType<RemoteCalls['snapshot']>
 
-/** Added to the load of nodes in an avoided cluster: other nodes are preferred until they have so many clients more. */
+/**
+ * Added to the load of nodes in an avoided cluster: other nodes are preferred until they have so
+ * many clients more.
+ */
 const AVOIDED_LOAD = 500
 
 export class RemoteCalls {
@@ -213,7 +219,8 @@ export class RemoteCalls {
         },
         nextHop: (target, headers) =>
           this.hops.find(target.nodeId, headers.routing_path, target.clusterId),
-        // To another cluster a copy goes by the plan: there is one for all its subscribers, and one link may serve them.
+        // To another cluster a copy goes by the plan: there is one for all its subscribers, and one
+        // link may serve them.
         connect: (id) => this.hops.connect(id, 'cluster_get_or_open'),
         connectsTo: (cluster) => cluster === settings.clusterId,
         allowsCluster: (cluster) => this.routesTo(cluster),

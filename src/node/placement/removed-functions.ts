@@ -1,4 +1,7 @@
-/** Remembers functions that no node offers any more: who offered them last, and since when they are gone. */
+/**
+ * Remembers functions that no node offers any more: who offered them last, and since when they are
+ * gone.
+ */
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { Catalog, CatalogChange, ChangeSource } from '../../fabric/index.ts'
 
@@ -9,7 +12,10 @@ export interface RemovedFunction {
   readonly cluster_id: string
   /** Unix seconds. */
   readonly at: number
-  /** `departure`: its node said goodbye. `expiry`: its node was not heard of any more. Else its node took it back. */
+  /**
+   * `departure`: its node said goodbye. `expiry`: its node was not heard of any more. Else its node
+   * took it back.
+   */
   readonly how: ChangeSource['kind']
 }
 

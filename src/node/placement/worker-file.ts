@@ -3,7 +3,10 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { RegistrationError } from '../../rpc/index.ts'
 
-/** @throws RegistrationError in a bundle: a thread starts from a file, and a bundle has none beside it */
+/**
+ * @throws RegistrationError in a bundle: a thread starts from a file, and a bundle has none beside
+ *   it
+ */
 export function workerFile(): string {
   // Bundles in CommonJS have no URL at all.
   const url = import.meta.url as string | undefined

@@ -1,8 +1,8 @@
 /**
  * CPU-bound functions, run in worker threads so that they do not block the event loop.
  *
- * A worker imports the user's module once and calls one of its exports for each call. The pool starts with the first call, never
- * before: a node without such functions has no threads.
+ * A worker imports the user's module once and calls one of its exports for each call. The pool
+ * starts with the first call, never before: a node without such functions has no threads.
  */
 import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
@@ -12,7 +12,10 @@ import { errorLine, RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { WorkerFailure, WorkerOutcome, WorkerTask } from './worker.ts'
 import { workerFile } from './worker-file.ts'
 
-/** Where a function lives that runs in a worker: an exported function of a module. Arguments and result are copied between threads. */
+/**
+ * Where a function lives that runs in a worker: an exported function of a module. Arguments and
+ * result are copied between threads.
+ */
 export interface WorkerFunction {
   /** File path, or `file:` URL, of an ES module. */
   readonly module: string | URL
@@ -52,8 +55,9 @@ export function createWorkerPool(options: WorkerPoolOptions) {
   async function start(): Promise<Pool> {
     try {
       const { Piscina } = await import('piscina')
-      // At least one: Piscina ends the thread of an aborted call, and only this minimum makes it start another for the calls that wait.
-      // Threads that wait with atomics stand still between calls: a timer left behind by one call would go off in another's.
+      // At least one: Piscina ends the thread of an aborted call, and only this minimum makes it
+      // start another for the calls that wait. Threads that wait with atomics stand still between
+      // calls: a timer left behind by one call would go off in another's.
       const atomics = 'disabled'
       started = new Piscina({
         filename: workerFile(),
@@ -76,7 +80,8 @@ export function createWorkerPool(options: WorkerPoolOptions) {
   }
 
   async function outcomeOf(task: WorkerTask, signal: AbortSignal): Promise<WorkerOutcome> {
-    // Counted here, because Piscina's `maxQueue` does not hold for tasks with a signal: they wait in a line of their own.
+    // Counted here, because Piscina's `maxQueue` does not hold for tasks with a signal: they wait
+    // in a line of their own.
     if (!hasRoom()) throw overloaded(calls - threadsMax)
     calls++
     try {
@@ -93,8 +98,10 @@ export function createWorkerPool(options: WorkerPoolOptions) {
 
   return {
     /**
-     * @throws RpcError 503 when too many calls wait, 1003 when no threads are allowed, or what the function threw as its own answer
-     * @throws Error with the name and message of what the function threw; the signal's reason once it has aborted
+     * @throws RpcError 503 when too many calls wait, 1003 when no threads are allowed, or what the
+     *   function threw as its own answer
+     * @throws Error with the name and message of what the function threw; the signal's reason once
+     *   it has aborted
      */
     async run(target: WorkerFunction, args: readonly unknown[], signal: AbortSignal) {
       if (threadsMax === 0) throw noThreads()
@@ -127,7 +134,8 @@ export function createWorkerPool(options: WorkerPoolOptions) {
       try {
         await (await pool)?.destroy()
       } catch {
-        // A pool that did not start has failed its calls; one that fails to end its threads leaves nothing else to do.
+        // A pool that did not start has failed its calls; one that fails to end its threads leaves
+        // nothing else to do.
       }
     },
   }

@@ -1,7 +1,9 @@
 /**
- * Runs inside a worker thread: imports the module of a registered function and calls one of its exports.
+ * Runs inside a worker thread: imports the module of a registered function and calls one of its
+ * exports.
  *
- * What it throws comes back as data: the copy between threads keeps neither the class of an error nor what was added to it.
+ * What it throws comes back as data: the copy between threads keeps neither the class of an error
+ * nor what was added to it.
  */
 import { describeThrown } from '../../base/index.ts'
 import type { RpcErrorObject } from '../../wire/index.ts'
@@ -84,7 +86,10 @@ function copyable(value: unknown): unknown {
   return problem === undefined ? value : `left out, can not be copied out of its thread: ${problem}`
 }
 
-/** Why a value can not leave the thread. Sending it to find out would cost the thread: Piscina lets that error end it. */
+/**
+ * Why a value can not leave the thread. Sending it to find out would cost the thread: Piscina lets
+ * that error end it.
+ */
 function cloneProblem(value: unknown): string | undefined {
   if (
     value === null ||

@@ -1,4 +1,7 @@
-/** Presence at a node: connects its members and watches with exchange, catalog and router, and keeps the watches of each connection. */
+/**
+ * Presence at a node: connects its members and watches with exchange, catalog and router, and keeps
+ * the watches of each connection.
+ */
 import { type Cancel, type PresenceReport, presenceTopicProblem } from '../../base/index.ts'
 import {
   OwnMembers,
@@ -88,12 +91,19 @@ export class NodePresence {
     this.#members.stop()
   }
 
-  /** To be called before the exchange adds a subscription. @throws SubscriptionError if it has presence and can not join */
+  /**
+   * To be called before the exchange adds a subscription.
+   * @throws SubscriptionError if it has presence and can not join
+   */
   admit(subscription: Subscription): void {
     this.#refuseIf(this.#members.problem(subscription))
   }
 
-  /** For the node's own program. @returns ends the watch. @throws SubscriptionError */
+  /**
+   * For the node's own program.
+   * @returns ends the watch.
+   * @throws SubscriptionError
+   */
   watch(topic: string, watcher: Watcher): Cancel {
     // The timer of a watch would keep the process alive.
     if (this.#isStopped) throw new SubscriptionError('the node has stopped, and knows no members')
@@ -101,7 +111,10 @@ export class NodePresence {
     return this.#watches.watch(topic, watcher)
   }
 
-  /** For a connection, which gets reports as messages. A watch with the same id is replaced. @throws SubscriptionError */
+  /**
+   * For a connection, which gets reports as messages. A watch with the same id is replaced.
+   * @throws SubscriptionError
+   */
   watchFor(owner: object, id: string, topic: string, deliver: (report: Message) => void): void {
     this.unwatch(owner, id)
     const held = this.#byOwner.get(owner) ?? new Map<string, Cancel>()
@@ -160,7 +173,10 @@ export class NodePresence {
     return message
   }
 
-  /** A node that is back after a false alarm announces nothing: its entries have stayed in the catalog. */
+  /**
+   * A node that is back after a false alarm announces nothing: its entries have stayed in the
+   * catalog.
+   */
   #review({ catalog }: FabricHost, nodeId: string): void {
     if (this.#watches.isEmpty) return
     this.#watches.review(nodeId)

@@ -22,14 +22,20 @@ import type { Joining } from '../sessions/in-process-subscriptions.ts'
 import type { NodePresence } from './node-presence.ts'
 
 export interface OwnSubscribeOptions {
-  /** Makes the subscription a member of its topics, which must have no wildcards. Watchers get this value: any JSON of up to 1,024 bytes. */
+  /**
+   * Makes the subscription a member of its topics, which must have no wildcards. Watchers get this
+   * value: any JSON of up to 1,024 bytes.
+   */
   readonly presence?: unknown
 }
 
 const RULES: OptionRules<OwnSubscribeOptions> = { presence: optionRules.anything }
 const KEY_BYTES = 16
 
-/** Undefined: the options ask for no presence. @throws InvalidOptionError, EncodingError */
+/**
+ * Undefined: the options ask for no presence.
+ * @throws InvalidOptionError, EncodingError
+ */
 export function joiningOf(
   { random }: Env,
   presence: NodePresence,
@@ -51,7 +57,10 @@ export function joiningOf(
   }
 }
 
-/** What `receive` throws, or rejects with, is logged. @throws SubscriptionError */
+/**
+ * What `receive` throws, or rejects with, is logged.
+ * @throws SubscriptionError
+ */
 export async function watchInProcess<T>(
   { log }: Env,
   presence: NodePresence,

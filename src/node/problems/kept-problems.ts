@@ -1,4 +1,7 @@
-/** Problems over restarts of the node: each is stored when it begins, changes or ends, for as long as the history goes back. */
+/**
+ * Problems over restarts of the node: each is stored when it begins, changes or ends, for as long
+ * as the history goes back.
+ */
 import type { Cancel, Env } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
 import { PROBLEMS_KEPT_SECONDS, type ProblemBook } from '../../telemetry/index.ts'
@@ -9,7 +12,10 @@ const NAMESPACE = 'problems'
 const CONFIRM_MS = 60_000
 const CONFIRMED_MAX = 100
 
-/** Returns how to stop, which stores the latest. @throws StorageError (by way of the promise) */
+/**
+ * Returns how to stop, which stores the latest.
+ * @throws StorageError (by way of the promise)
+ */
 export async function keepProblems(
   env: Env,
   book: ProblemBook,

@@ -1,6 +1,6 @@
 /**
- * What a node said of itself shortly before it ended without a goodbye: often that is why. Nodes that asked it keep its last answer, and add it to the
- * problem that it is gone.
+ * What a node said of itself shortly before it ended without a goodbye: often that is why. Nodes
+ * that asked it keep its last answer, and add it to the problem that it is gone.
  */
 import { aged, duration, type Suspicion } from '../../telemetry/index.ts'
 
@@ -19,10 +19,16 @@ const WORDS: Readonly<Record<string, string>> = {
   event_loop_stalled: 'its event loop was blocked',
   cpu_starved: 'its machine gave it no processor',
 }
-/** What it said longer before its end, s, was over by then: nodes in trouble are asked every few seconds, and one may be too busy to answer. */
+/**
+ * What it said longer before its end, s, was over by then: nodes in trouble are asked every few
+ * seconds, and one may be too busy to answer.
+ */
 const SHORTLY_SECONDS = 60
 
-/** @param heardFrom the last answer of a node. @param now Unix seconds */
+/**
+ * @param heardFrom the last answer of a node.
+ * @param now Unix seconds
+ */
 export function withLastWords(
   suspicion: Suspicion,
   heardFrom: (nodeId: string) => HeardAnswer | undefined,

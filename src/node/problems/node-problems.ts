@@ -1,6 +1,6 @@
 /**
- * The problems of the fabric, as this node knows them: what its own facts show and what other nodes suspect, joined so that a cause stands above its
- * effects, whoever saw them.
+ * The problems of the fabric, as this node knows them: what its own facts show and what other nodes
+ * suspect, joined so that a cause stands above its effects, whoever saw them.
  */
 
 import type { Cancel, Env } from '../../base/index.ts'
@@ -63,7 +63,10 @@ const HEAR_MS = 1_000
 const ASK_AGAIN_EACH_MS = 25
 /** Whoever asks gets the state of now, and no node looks more often than this because of it, ms. */
 const FRESH_MS = 1_000
-/** Within this time, s, all nodes have heard of an acknowledgement, and this one what they say since. */
+/**
+ * Within this time, s, all nodes have heard of an acknowledgement, and this one what they say
+ * since.
+ */
 const HEARD_SECONDS = 30
 /** After a verdict of failure detection, for those that come with it. */
 const SOON_MS = 200
@@ -141,7 +144,10 @@ export class NodeProblems {
     return this.#book.find(id)
   }
 
-  /** Undefined: it does not last. @param by who did it */
+  /**
+   * Undefined: it does not last.
+   * @param by who did it
+   */
   acknowledge(id: string, by: string, terms?: AcknowledgementTerms): Problem | undefined {
     const problem = this.#book.acknowledge(id, by, terms)
     for (const alert of problem === undefined ? [] : this.#book.alertsOf(id)) {
@@ -185,8 +191,8 @@ export class NodeProblems {
   }
 
   /**
-   * Nodes that see an acknowledged problem, and have forgotten who did that: they were restarted, and have no storage. One that finds it worse than it is
-   * known here is right to report it anew.
+   * Nodes that see an acknowledged problem, and have forgotten who did that: they were restarted,
+   * and have no storage. One that finds it worse than it is known here is right to report it anew.
    */
   forgetfulWitnesses(): readonly { readonly id: string; readonly nodeId: string }[] {
     const now = this.#clock.wall()
@@ -283,7 +289,10 @@ export class NodeProblems {
     })
   }
 
-  /** Whether it is there, can say what it suspects, and neither has done so nor reports that nothing is wrong. */
+  /**
+   * Whether it is there, can say what it suspects, and neither has done so nor reports that nothing
+   * is wrong.
+   */
   #isPending(id: string): boolean {
     const state = this.#deps.fabric.membership.stateOf(id)
     if (
@@ -297,7 +306,9 @@ export class NodeProblems {
     return report === undefined || reportedProblems(report).length > 0
   }
 
-  /** Among those that report at all: nodes without monitoring, and of other implementations, do not. */
+  /**
+   * Among those that report at all: nodes without monitoring, and of other implementations, do not.
+   */
   #pendingNodes(): number {
     const ids = new Set(
       this.#deps.fabric.catalog.functionsNamed(REPORT_FUNCTION).map(({ node_id }) => node_id),

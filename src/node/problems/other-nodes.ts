@@ -1,4 +1,7 @@
-/** What other nodes suspect: they are asked when there may be something new, a few at a time, and the answers are kept until the next ones. */
+/**
+ * What other nodes suspect: they are asked when there may be something new, a few at a time, and
+ * the answers are kept until the next ones.
+ */
 import type { Clock, Random } from '../../base/index.ts'
 import type { Catalog } from '../../fabric/index.ts'
 import { type CallNode, ownCall, ownCaller } from '../../rpc/index.ts'

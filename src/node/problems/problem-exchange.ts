@@ -1,8 +1,9 @@
 /**
- * Nodes ask each other what is wrong: the function `node_problems` answers with what a node suspects, and nothing new to who knows it already.
+ * Nodes ask each other what is wrong: the function `node_problems` answers with what a node
+ * suspects, and nothing new to who knows it already.
  *
- * An answer may come from another version or a faulty node, and what it says is shown to people. So it is checked, and its commands run `mpreg` or
- * are left out.
+ * An answer may come from another version or a faulty node, and what it says is shown to people. So
+ * it is checked, and its commands run `mpreg` or are left out.
  */
 import type { Clock } from '../../base/index.ts'
 import type { FunctionOptions } from '../../rpc/index.ts'
@@ -46,7 +47,10 @@ export function problemsFunction({
   let figuresUntilMs = Number.NEGATIVE_INFINITY
   const instance = clock.wall().toString(36)
 
-  /** What it is about is news at once. Figures change all the time: they are sent again after a while, and the later, the more there is to send. */
+  /**
+   * What it is about is news at once. Figures change all the time: they are sent again after a
+   * while, and the later, the more there is to send.
+   */
   function refresh(nowMs: number): void {
     suspicions = (examined() ?? []).slice(0, SUSPICIONS_MAX)
     untilMs = nowMs + ANSWERS_STAND_MS
@@ -180,7 +184,10 @@ function atOwnTime({ at, until, ...said }: Acknowledgement, ahead: number): Ackn
   return { ...said, at: at - ahead, ...(until !== undefined && { until: until - ahead }) }
 }
 
-/** Nodes of 0.2.0 do not say when they stood still, make that the cause of whatever goes wrong, and report a busy machine at its first second. */
+/**
+ * Nodes of 0.2.0 do not say when they stood still, make that the cause of whatever goes wrong, and
+ * report a busy machine at its first second.
+ */
 function isStallWithoutTimes({ acted, causes = [], code }: Suspicion): boolean {
   return (
     acted === undefined &&

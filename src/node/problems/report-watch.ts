@@ -1,6 +1,7 @@
 /**
- * Notices that neighbours report other problems than before. They send such a report at once, and it names the problems only: who waits for his next look
- * to ask for the rest shows a fault seconds later.
+ * Notices that neighbours report other problems than before. They send such a report at once, and
+ * it names the problems only: who waits for his next look to ask for the rest shows a fault seconds
+ * later.
  */
 import type { Catalog } from '../../fabric/index.ts'
 import { reportedProblems, type SelfReport } from '../../wire/index.ts'
@@ -10,7 +11,10 @@ interface Heard {
   readonly problems: string
 }
 
-/** Returns whether something has changed since the last call. A neighbour whose report is the same object costs a comparison. */
+/**
+ * Returns whether something has changed since the last call. A neighbour whose report is the same
+ * object costs a comparison.
+ */
 export function watchReports(
   catalog: Pick<Catalog, 'reportOf'>,
   neighbours: () => readonly string[],

@@ -1,7 +1,9 @@
 /**
- * What is wrong by the facts of this node alone: the rules of the doctor, applied every few seconds.
+ * What is wrong by the facts of this node alone: the rules of the doctor, applied every few
+ * seconds.
  *
- * A route is planned anew for clusters that have none or had none the last time, and for some of the others in turn.
+ * A route is planned anew for clusters that have none or had none the last time, and for some of
+ * the others in turn.
  */
 
 import { examine, type KnownFabric, type Suspicion, suspicionsOf } from '../../telemetry/index.ts'
@@ -12,7 +14,10 @@ export type SelfExamination = () => readonly Suspicion[]
 
 /** Clusters that are well are planned for in this many turns. */
 const TURNS = 10
-/** How long it is remembered that two clusters had a link, s: as long as the nodes of a lost one are. */
+/**
+ * How long it is remembered that two clusters had a link, s: as long as the nodes of a lost one
+ * are.
+ */
 const BORDER_SECONDS = 3_600
 const BORDERS_MAX = 10_000
 

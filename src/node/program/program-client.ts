@@ -1,4 +1,6 @@
-/** The senders and consumers of the program in which a node runs, and how they end with the node. */
+/**
+ * The senders and consumers of the program in which a node runs, and how they end with the node.
+ */
 import {
   type Coordination,
   counted,
@@ -17,18 +19,27 @@ import { ownCaller } from '../../rpc/index.ts'
 import { decodeRpcRequest, parseFrame } from '../../wire/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 
-/** What clients reach through any node. It serves a node that has no queues, or is no member of the coordination group. */
+/**
+ * What clients reach through any node. It serves a node that has no queues, or is no member of the
+ * coordination group.
+ */
 export interface Anywhere<Queues = Record<string, unknown>> {
   /** As `client.queues`: the queues of all nodes. */
   readonly queues: QueueManagement<Queues>
-  /** As `client.coordination`: locks, leaders and shared values, kept by whichever nodes are members. Stop leaders before the node. */
+  /**
+   * As `client.coordination`: locks, leaders and shared values, kept by whichever nodes are
+   * members. Stop leaders before the node.
+   */
   readonly coordination: Coordination
 }
 
 /** The least time that running handlers get when their node stops. */
 const HANDLER_SECONDS_MIN = 30
 
-/** @param isReal false: the node is one of many in a simulation, whose runs must not depend on the process */
+/**
+ * @param isReal false: the node is one of many in a simulation, whose runs must not depend on the
+ *   process
+ */
 export function createProgramClient(
   { env, executor, settings }: Pick<NodeHost, 'env' | 'executor' | 'settings'>,
   isReal: boolean,
@@ -44,7 +55,10 @@ export function createProgramClient(
   return new InProcessClient(env, { contract, program: isReal ? ownProgram() : undefined }, run)
 }
 
-/** Stops the consumers, and waits for their running handlers: for `drainSeconds`, or 30 s if that is longer. Never rejects. */
+/**
+ * Stops the consumers, and waits for their running handlers: for `drainSeconds`, or 30 s if that is
+ * longer. Never rejects.
+ */
 export async function finishHandlers(
   { log, timers }: Env,
   client: InProcessClient,

@@ -9,14 +9,18 @@ import type {
 import type { NodeQueues as OwnQueues, ScheduleInit } from '../../systems/queue/index.ts'
 import type { QueueConfig, QueueSchedule } from '../../wire/index.ts'
 
-/** Methods of clients whose names the queues of a node do not use. They find a queue on whichever node has it. */
+/**
+ * Methods of clients whose names the queues of a node do not use. They find a queue on whichever
+ * node has it.
+ */
 export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume'
 
 /**
- * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once, about the queues of this node. Those of
- * `node.anywhere.queues` ask whichever node has the queue.
+ * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once,
+ * about the queues of this node. Those of `node.anywhere.queues` ask whichever node has the queue.
  *
- * `send` and `submit` take a topic before the payload, and no contract checks them. Programs use `node.send` and `node.submit`.
+ * `send` and `submit` take a topic before the payload, and no contract checks them. Programs use
+ * `node.send` and `node.submit`.
  */
 export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMethod> {
   /** The same as `node.consume`. */
@@ -34,7 +38,10 @@ export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMetho
   schedule(
     ...given: Parameters<QueueManagement['schedule']>
   ): ReturnType<QueueManagement['schedule']>
-  /** The same for a queue of this node, as its store has a schedule. @returns undefined when there is no such queue */
+  /**
+   * The same for a queue of this node, as its store has a schedule.
+   * @returns undefined when there is no such queue
+   */
   schedule(name: string, init: ScheduleInit): QueueSchedule | undefined
 }
 

@@ -1,4 +1,7 @@
-/** A node whose names and payloads follow from an `Api`. It is the same object as any node: only the compiler sees a difference. */
+/**
+ * A node whose names and payloads follow from an `Api`. It is the same object as any node: only the
+ * compiler sees a difference.
+ */
 import type {
   Callable,
   FunctionName,

@@ -1,6 +1,6 @@
 /**
- * How long this thread has been ready to run without getting a processor, since it began, ms. Only Linux keeps that (sched-stats, in its
- * documentation of the scheduler); undefined elsewhere.
+ * How long this thread has been ready to run without getting a processor, since it began, ms. Only
+ * Linux keeps that (sched-stats, in its documentation of the scheduler); undefined elsewhere.
  */
 import { openSync, readSync } from 'node:fs'
 

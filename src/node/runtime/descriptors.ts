@@ -1,4 +1,7 @@
-/** File descriptors of this process: dialling waits when they run short. Linux only; elsewhere nothing is known. */
+/**
+ * File descriptors of this process: dialling waits when they run short. Linux only; elsewhere
+ * nothing is known.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 
 interface Descriptors {
@@ -6,7 +9,10 @@ interface Descriptors {
   readonly limit: number
 }
 
-/** The list of thousands of files takes milliseconds to read, and a node that joins dials many others at once. */
+/**
+ * The list of thousands of files takes milliseconds to read, and a node that joins dials many
+ * others at once.
+ */
 const COUNT_STANDS_MS = 100
 let count: Descriptors | undefined
 let countedAtMs = Number.NEGATIVE_INFINITY

@@ -1,4 +1,7 @@
-/** What a node learns from the machine it runs on, apart from time and network. Real nodes ask the runtime and the disk; a simulated host answers itself. */
+/**
+ * What a node learns from the machine it runs on, apart from time and network. Real nodes ask the
+ * runtime and the disk; a simulated host answers itself.
+ */
 import type { NodeStorage } from '../../storage/index.ts'
 import type { CertificateFacts, ProcessProbe } from '../../telemetry/index.ts'
 import type { StorageSettings } from '../persistence/storage-directory.ts'

@@ -1,6 +1,6 @@
 /**
- * One allocator for all nodes of a process, made when the first needs a port: it watches over the process's lock files. Each node logs what it
- * takes and gives back.
+ * One allocator for all nodes of a process, made when the first needs a port: it watches over the
+ * process's lock files. Each node logs what it takes and gives back.
  */
 import type { LogScope } from '../../base/index.ts'
 import {

@@ -1,5 +1,6 @@
 /**
- * What this process costs the machine, measured by the runtime itself: processor time, memory, and how late the event loop runs.
+ * What this process costs the machine, measured by the runtime itself: processor time, memory, and
+ * how late the event loop runs.
  */
 
 import { totalmem } from 'node:os'
@@ -14,8 +15,9 @@ import { getHeapStatistics } from 'node:v8'
 import { HeapGrowth, type ProcessProbe } from '../../telemetry/index.ts'
 
 /**
- * The limit that V8 reports covers what it may reserve for young objects too: --max-old-space-size and 192 MB. Objects that stay never use that, so a
- * process ends long before it has as much as the reported limit.
+ * The limit that V8 reports covers what it may reserve for young objects too: --max-old-space-size
+ * and 192 MB. Objects that stay never use that, so a process ends long before it has as much as the
+ * reported limit.
  */
 const YOUNG_BYTES = 192 * 2 ** 20
 
@@ -23,9 +25,10 @@ type GcEntry = PerformanceEntry & { readonly detail: { readonly kind: number } }
 type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
 
 /**
- * How often the delay of the event loop is sampled. The interval itself is part of each sample, and taken off again. After a reading the first
- * interval goes unmeasured (the runtime has nothing to compare with), so it is short; but each sample wakes the process, and at 10 ms that was
- * most of what a quiet node cost.
+ * How often the delay of the event loop is sampled. The interval itself is part of each sample, and
+ * taken off again. After a reading the first interval goes unmeasured (the runtime has nothing to
+ * compare with), so it is short; but each sample wakes the process, and at 10 ms that was most of
+ * what a quiet node cost.
  */
 const LOOP_RESOLUTION_MS = 20
 

@@ -1,2 +1,5 @@
-/** The version of this package, as in package.json: a program that is bundled into one file has no such file beside it. */
+/**
+ * The version of this package, as in package.json: a program that is bundled into one file has no
+ * such file beside it.
+ */
 export const SOFTWARE_VERSION = '0.3.0-dev'

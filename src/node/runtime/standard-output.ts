@@ -1,4 +1,7 @@
-/** Standard output, for alerts that are printed: one for all nodes of the process, opened by the first record. */
+/**
+ * Standard output, for alerts that are printed: one for all nodes of the process, opened by the
+ * first record.
+ */
 import { createStreamSink, type StreamSink } from './stream-sink.ts'
 
 let output: StreamSink | undefined

@@ -1,6 +1,7 @@
 /**
- * Ends a program on SIGINT or SIGTERM, each part before those that it needs: web servers, workers, clients, the node, the program's cleanup, and
- * the process. The other nodes get a goodbye, and do not take this one for lost.
+ * Ends a program on SIGINT or SIGTERM, each part before those that it needs: web servers, workers,
+ * clients, the node, the program's cleanup, and the process. The other nodes get a goodbye, and do
+ * not take this one for lost.
  *
  * Signals come in real time, so this file uses the timers of the process and not those of an `Env`.
  */
@@ -18,19 +19,31 @@ import { closeWebServer, cutConnections, isStopStep, runStep, type StopStep } fr
 
 export type { StopStep }
 
-/** The lists run in this order, and the entries of a list at the same time. One that fails is logged, and the process ends with code 1. */
+/**
+ * The lists run in this order, and the entries of a list at the same time. One that fails is
+ * logged, and the process ends with code 1.
+ */
 export interface StopOptions {
-  /** Web servers besides the attached ones: of `node:http`, or a Fastify instance. They stop accepting, and finish their requests. */
+  /**
+   * Web servers besides the attached ones: of `node:http`, or a Fastify instance. They stop
+   * accepting, and finish their requests.
+   */
   readonly servers?: readonly StopStep[] | undefined
-  /** Consumers, leaders and the program's own work. Clients and node still serve them. The node's own consumers end with them, unlisted. */
+  /**
+   * Consumers, leaders and the program's own work. Clients and node still serve them. The node's
+   * own consumers end with them, unlisted.
+   */
   readonly workers?: readonly StopStep[] | undefined
   /** Closed before the node drains and stops. */
   readonly clients?: readonly StopStep[] | undefined
-  /** After the node has stopped: what its functions need, such as a pool of database connections. */
+  /**
+   * After the node has stopped: what its functions need, such as a pool of database connections.
+   */
   readonly cleanup?: readonly StopStep[] | undefined
   /**
-   * From the signal to the end of the process. Each list before the node gets half of the time that is left, so that one that hangs can not
-   * prevent the goodbye. Default: 60 s plus twice `drain_seconds`.
+   * From the signal to the end of the process. Each list before the node gets half of the time that
+   * is left, so that one that hangs can not prevent the goodbye. Default: 60 s plus twice
+   * `drain_seconds`.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -93,7 +106,10 @@ export class ProgramStop {
     return this.#ended
   }
 
-  /** Adds steps, and listens for the signals. @throws InvalidOptionError */
+  /**
+   * Adds steps, and listens for the signals.
+   * @throws InvalidOptionError
+   */
   add(options: StopOptions): void {
     const problem = optionProblem('stopOnSignals', options, OPTIONS)
     if (problem !== undefined) throw new InvalidOptionError(problem)
@@ -107,8 +123,9 @@ export class ProgramStop {
   }
 
   /**
-   * Ends workers and clients. The node calls it after a signal, before it drains. A framework stops the node as a part of closing its server,
-   * and waits for that: so the servers count as done from here on.
+   * Ends workers and clients. The node calls it after a signal, before it drains. A framework stops
+   * the node as a part of closing its server, and waits for that: so the servers count as done from
+   * here on.
    * @param ownConsumers the end of the node's consumers, which may need the clients
    */
   async finishWork(ownConsumers: Promise<void> | false): Promise<void> {
@@ -147,11 +164,15 @@ export class ProgramStop {
     later(LINGER_MS, () => this.#exitUnlessWorking())?.unref()
   }
 
-  /** Runs only if something keeps the process alive. Work of which this class knows nothing has until the deadline. */
+  /**
+   * Runs only if something keeps the process alive. Work of which this class knows nothing has
+   * until the deadline.
+   */
   #exitUnlessWorking(): void {
     const leftMs = this.#deadlineMs - performance.now()
     const hasNamedParts = this.#hasOptions || this.#web.attached.length > 0
-    // A process with a listening server never ends by itself, and would take requests without its node.
+    // A process with a listening server never ends by itself, and would take requests without its
+    // node.
     const hasServer = process.getActiveResourcesInfo().includes('TCPServerWrap')
     if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
       this.#exit()

@@ -1,7 +1,10 @@
 /** The things that `stopOnSignals` ends, and how each kind is ended. */
 import { Server } from 'node:net'
 
-/** A function, or something with a method `stop` or `close`: a consumer, a leader, a client, a web server. A promise is awaited. */
+/**
+ * A function, or something with a method `stop` or `close`: a consumer, a leader, a client, a web
+ * server. A promise is awaited.
+ */
 export type StopStep = (() => unknown) | { stop(): unknown } | { close(): unknown }
 
 /** HTTP/2 servers lack both methods. */
@@ -31,7 +34,8 @@ export function runStep(step: StopStep): unknown {
  * @param close the way of the server's framework; default: `server.close()`
  */
 export async function closeWebServer(server: WebServer, close?: () => unknown): Promise<void> {
-  // A server closes the connections that are idle now. Those that become idle later would stay for its keep-alive time.
+  // A server closes the connections that are idle now. Those that become idle later would stay for
+  // its keep-alive time.
   const looking = setInterval(() => server.closeIdleConnections?.(), IDLE_LOOK_MS).unref()
   try {
     // The only error is that it is closed already.

@@ -1,8 +1,10 @@
 /**
- * Records for a standard stream, one write per record: the log goes to standard error, alerts of the console channel to standard output.
+ * Records for a standard stream, one write per record: the log goes to standard error, alerts of
+ * the console channel to standard output.
  *
- * Neither may bring its node down: a reader that went away (EPIPE) or a full disk loses records, which are counted, and nothing else. On pipes
- * that are written asynchronously, records are lost rather than kept without bound when the reader is too slow.
+ * Neither may bring its node down: a reader that went away (EPIPE) or a full disk loses records,
+ * which are counted, and nothing else. On pipes that are written asynchronously, records are lost
+ * rather than kept without bound when the reader is too slow.
  */
 /** Bytes that may wait in the stream before records are dropped. */
 const waitingBytesMax = 8 * 1024 * 1024
@@ -25,7 +27,8 @@ export function createStreamSink(stream: RecordStream): StreamSink {
   return (record) => {
     if (!stream.writable || stream.writableLength > waitingBytesMax) return false
     stream.write(`${record}\n`)
-    // Standard streams come back to life after an error: only right after the write does `writable` show that it failed.
+    // Standard streams come back to life after an error: only right after the write does `writable`
+    // show that it failed.
     return stream.writable
   }
 }

@@ -16,7 +16,8 @@ export function supervisorOf(
   { pid, ppid }: Pick<NodeJS.Process, 'pid' | 'ppid'> = process,
 ): string | undefined {
   if (setting === false) return undefined
-  // Programs that a service starts inherit its variables. A node may run below a script, but not deeper.
+  // Programs that a service starts inherit its variables. A node may run below a script, but not
+  // deeper.
   const isDirect = (id: string | undefined): boolean => id === `${pid}` || id === `${ppid}`
   const { INVOCATION_ID, NOTIFY_SOCKET, SYSTEMD_EXEC_PID } = environment
   const isService = INVOCATION_ID !== undefined || NOTIFY_SOCKET !== undefined

@@ -1,4 +1,7 @@
-/** What this node does for nodes of other clusters: the operator's rules, applied to every request and message that comes in. */
+/**
+ * What this node does for nodes of other clusters: the operator's rules, applied to every request
+ * and message that comes in.
+ */
 import { type Clock, KeyedRateLimiter, nameSet } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 
@@ -54,7 +57,10 @@ export function createAdmission(
   }
 
   return {
-    /** Why a request of a cluster is not served; undefined when it is. Null is a request that does not say where it comes from. */
+    /**
+     * Why a request of a cluster is not served; undefined when it is. Null is a request that does
+     * not say where it comes from.
+     */
     requestRefusal(cluster: string | null, command: string) {
       if (isOwn(cluster)) return undefined
       const refusal = decide(cluster, command)

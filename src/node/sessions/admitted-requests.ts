@@ -1,6 +1,6 @@
 /**
- * Requests as clients send them. Nodes of other clusters can send them, too, in `rpc` frames on their links: for those, the rules for calls over the
- * fabric hold.
+ * Requests as clients send them. Nodes of other clusters can send them, too, in `rpc` frames on
+ * their links: for those, the rules for calls over the fabric hold.
  */
 import type { Executor, Following, RequestSource } from '../../rpc/index.ts'
 import { encodeRpcError, RPC_CODES, type RpcRequest } from '../../wire/index.ts'

@@ -20,7 +20,8 @@ export function createCallerTrust(
     clusterOf: (id) => peers.sender.clusterOf(id),
     vouches(nodeId) {
       if (!asksNodes || !peers.sender.has(nodeId, 'callers/1')) return false
-      // A node that was dialed got the credential of this one. It was named by the settings, or by nodes that are believed.
+      // A node that was dialed got the credential of this one. It was named by the settings, or by
+      // nodes that are believed.
       const { method, role } = peers.identityOf(nodeId) ?? { method: 'none', role: 'node' }
       return role === 'node' || (role === undefined && method === 'client-cert')
     },

@@ -1,4 +1,7 @@
-/** Logs connections that were refused, once per address and reason, and records them for later questions. */
+/**
+ * Logs connections that were refused, once per address and reason, and records them for later
+ * questions.
+ */
 import { type Env, printable } from '../../base/index.ts'
 import { logOncePer, nodeRefusal, type RefusalLedger } from '../../telemetry/index.ts'
 import {

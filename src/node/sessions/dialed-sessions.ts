@@ -1,6 +1,7 @@
 /**
- * Requests and publications that come over links which this node dialed. Nodes may send them over a link in either direction, so here they are served
- * like those on accepted connections, under the same rules.
+ * Requests and publications that come over links which this node dialed. Nodes may send them over a
+ * link in either direction, so here they are served like those on accepted connections, under the
+ * same rules.
  */
 import type { PeerLink } from '../../fabric/index.ts'
 import type { CloseInfo, Connection } from '../../transport/index.ts'

@@ -32,7 +32,10 @@ export class FabricMessages {
     return this.#malformed
   }
 
-  /** A frame of role `fabric-message`. @param text undefined: the frame came as an object */
+  /**
+   * A frame of role `fabric-message`.
+   * @param text undefined: the frame came as an object
+   */
   receive(from: string, frame: Frame, text: string | undefined): void {
     const remote = this.#remote
     const call = text === undefined ? undefined : scanCall(text)
@@ -55,7 +58,8 @@ export class FabricMessages {
   receiveBundle(from: string, frame: Frame, text: string | undefined): void {
     const { forwarder, links } = this.#remote
     const scan = text === undefined ? undefined : scanBundle(text)
-    // Calls between clusters are never batched, so such a sender is not a node of this implementation.
+    // Calls between clusters are never batched, so such a sender is not a node of this
+    // implementation.
     const isForeign = links.clusterOf(from) !== this.#host.settings.clusterId
     if (isForeign || (text !== undefined && scan === undefined)) this.#malformed++
     else forwarder.receiveBundle(from, scan?.bundle ?? (frame.payload as CallBundle), scan)
@@ -85,7 +89,10 @@ export class FabricMessages {
     else system.receive(from, message, scan)
   }
 
-  /** A message over a link to another cluster belongs to that cluster, whatever it says: the operator's rules go by where it comes from. */
+  /**
+   * A message over a link to another cluster belongs to that cluster, whatever it says: the
+   * operator's rules go by where it comes from.
+   */
   #identified(from: string, message: FabricMessage): FabricMessage {
     const { clusterId } = this.#host.settings
     const { source_cluster: source } = message.headers

@@ -17,7 +17,10 @@ export interface CallOptions {
   readonly functionId?: string | undefined
   readonly versionConstraint?: string | undefined
   readonly targetCluster?: string | undefined
-  /** False: a function that failed on another node does not reject but resolves with `{ error, command, … }`. Default true. */
+  /**
+   * False: a function that failed on another node does not reject but resolves with `{ error,
+   * command, … }`. Default true.
+   */
   readonly raiseRemoteFailures?: boolean | undefined
 }
 

@@ -89,7 +89,8 @@ export function subscribeProgram<T>(
 }
 
 /**
- * Whatever `receive` throws, or rejects with, is logged under `pubsub` and does not affect other subscribers.
+ * Whatever `receive` throws, or rejects with, is logged under `pubsub` and does not affect other
+ * subscribers.
  * @returns ends the subscription
  * @throws SubscriptionError for patterns that are refused, and where the node has no room
  */

@@ -1,4 +1,7 @@
-/** Where a node accepts connections: its listeners, who is admitted on them, and the port it claims when none is set. */
+/**
+ * Where a node accepts connections: its listeners, who is admitted on them, and the port it claims
+ * when none is set.
+ */
 import type { Env } from '../../base/index.ts'
 import { fabricLimits, type Settings } from '../../settings/index.ts'
 import type { CertificateFacts } from '../../telemetry/index.ts'
@@ -59,7 +62,10 @@ export class Listeners {
     return this.#listeners.map((listener) => listener.url)
   }
 
-  /** The same as monitoring shows it. The registry of the process would show one endpoint of each protocol, of whichever node listened last. */
+  /**
+   * The same as monitoring shows it. The registry of the process would show one endpoint of each
+   * protocol, of whichever node listened last.
+   */
   get endpoints(): EndpointDetails {
     return { last_updated: this.#assignedAt, assignments: this.#assignments }
   }
@@ -87,14 +93,20 @@ export class Listeners {
     return this.#listeners.reduce((sum, listener) => sum + listener.connectionsTotal, 0)
   }
 
-  /** Makes sure of a port, so that the node's id is known before the first connection. @throws PortAllocationError */
+  /**
+   * Makes sure of a port, so that the node's id is known before the first connection.
+   * @throws PortAllocationError
+   */
   async claimPort(): Promise<void> {
     if (this.#port !== 0) return
     this.#claimedPort = await claimPort(this.#deps.env.log, 'servers')
     this.#port = this.#claimedPort
   }
 
-  /** Binds every address; the port must have been claimed. @throws TransportError, CertificateError and others, with one line that says what to change */
+  /**
+   * Binds every address; the port must have been claimed.
+   * @throws TransportError, CertificateError and others, with one line that says what to change
+   */
   async open(accept: (connection: Connection) => void): Promise<void> {
     const { env, settings } = this.#deps
     // Dials need them too, and would fail one by one.
@@ -118,14 +130,20 @@ export class Listeners {
     if (this.#claimedPort !== undefined) await this.#reportPort(this.#claimedPort)
   }
 
-  /** Binds addresses together with the other processes of the machine, after {@link open}. @throws TransportError */
+  /**
+   * Binds addresses together with the other processes of the machine, after {@link open}.
+   * @throws TransportError
+   */
   async share(urls: readonly string[], accept: (connection: Connection) => void): Promise<void> {
     const optionsOf = this.#optionsOf as (target: ListenTarget) => ListenOptions
     for (const url of urls)
       await this.#listen({ ...optionsOf(listenTarget(url)), isShared: true }, accept)
   }
 
-  /** Stops accepting, closes every connection, gives back the port. Safe after a failed {@link open}. */
+  /**
+   * Stops accepting, closes every connection, gives back the port. Safe after a failed
+   * {@link open}.
+   */
   async close(): Promise<void> {
     const { log } = this.#deps.env
     this.#certificate?.stop()

@@ -1,8 +1,10 @@
 /**
- * Collects the notifications of one turn for subscribers that take batches, over all sessions of a node.
+ * Collects the notifications of one turn for subscribers that take batches, over all sessions of a
+ * node.
  *
- * A single publication does not wait. Subscribers that get the same messages share one encoding of them. Sessions call
- * {@link NotificationBatches.flush} before they send anything else, so no answer or acknowledgement overtakes a notification.
+ * A single publication does not wait. Subscribers that get the same messages share one encoding of
+ * them. Sessions call {@link NotificationBatches.flush} before they send anything else, so no
+ * answer or acknowledgement overtakes a notification.
  */
 import { TurnCounter } from '../../base/index.ts'
 import { type Message, notificationRows, type Subscription } from '../../wire/index.ts'
@@ -17,7 +19,10 @@ export class NotificationBatches {
     this.#latest = undefined
     this.flush()
   })
-  /** The latest message of this turn, and whether it is sent at once. It counts once, however many subscribers it has. */
+  /**
+   * The latest message of this turn, and whether it is sent at once. It counts once, however many
+   * subscribers it has.
+   */
   #latest: Message | undefined
   #isLatestLone = false
   /** The messages that were encoded last, and their rows. */
@@ -62,7 +67,8 @@ export class NotificationBatches {
         return
       }
     } catch {
-      // Nobody above would catch the error. Sent one by one, a message that causes it is logged and left out alone.
+      // Nobody above would catch the error. Sent one by one, a message that causes it is logged and
+      // left out alone.
     }
     for (const message of messages) receiver.send(message, subscription, 'live')
   }

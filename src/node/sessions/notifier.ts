@@ -1,4 +1,7 @@
-/** Sends the notifications of one connection: one by one, or as the batches that notification-batches.ts collects. */
+/**
+ * Sends the notifications of one connection: one by one, or as the batches that
+ * notification-batches.ts collects.
+ */
 import type { Connection } from '../../transport/index.ts'
 import {
   BATCH_CHARACTERS_MAX,

@@ -1,4 +1,7 @@
-/** Everything that is published on a node: by clients, by the node itself, by running requests. Decides what is admitted, and who gets it. */
+/**
+ * Everything that is published on a node: by clients, by the node itself, by running requests.
+ * Decides what is admitted, and who gets it.
+ */
 
 import type { TokenRights } from '../../authorization/index.ts'
 import type { Env, Tracer } from '../../base/index.ts'
@@ -60,7 +63,8 @@ export class Publications {
   }
 
   /**
-   * Publishes for a client unless the topic or a hook forbids it. `accepted` runs after the deliveries and before the hooks that only watch.
+   * Publishes for a client unless the topic or a hook forbids it. `accepted` runs after the
+   * deliveries and before the hooks that only watch.
    * @throws TopicRefusedError, RpcError 403, or whatever a hook throws
    */
   publish(message: Message, caller: Caller, accepted?: (deliveries: number) => void): void {
@@ -100,14 +104,20 @@ export class Publications {
     return this.#deliver(tracedMessage(message, headers))
   }
 
-  /** The same for what a node publishes of its own accord: not counted among the operations it serves, whose error rate it would thin out. */
+  /**
+   * The same for what a node publishes of its own accord: not counted among the operations it
+   * serves, whose error rate it would thin out.
+   */
   notice(message: Message): number {
     const deliveries = this.#deps.exchange.publish(message)
     this.#forwarding?.published(message)
     return deliveries
   }
 
-  /** Publishes a record of a running request as its caller would: what the caller may not publish is left out. */
+  /**
+   * Publishes a record of a running request as its caller would: what the caller may not publish is
+   * left out.
+   */
   record(
     requestId: string,
     topic: string,
@@ -169,7 +179,10 @@ export class Publications {
     }
   }
 
-  /** Delivers a message to subscribers here, then sends it to those of other nodes; returns the number of the former. */
+  /**
+   * Delivers a message to subscribers here, then sends it to those of other nodes; returns the
+   * number of the former.
+   */
   #deliver(message: Message): number {
     const { env, exchange, meters, tracer } = this.#deps
     const startedMs = meters === undefined ? 0 : env.clock.monotonic()

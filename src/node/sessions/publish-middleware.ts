@@ -1,31 +1,44 @@
 /**
- * Hooks around publications that clients make, for the user's own logging, authorisation and metrics.
+ * Hooks around publications that clients make, for the user's own logging, authorisation and
+ * metrics.
  *
- * Hooks run in registration order. `before` is synchronous, so that publications of a connection keep their order: what needs to wait
- * (a database, a token service) is decided when the connection opens, or looked up from a copy in memory. `after` and `error` see the
- * outcome and cannot change it; they are not awaited.
+ * Hooks run in registration order. `before` is synchronous, so that publications of a connection
+ * keep their order: what needs to wait (a database, a token service) is decided when the connection
+ * opens, or looked up from a copy in memory. `after` and `error` see the outcome and cannot change
+ * it; they are not awaited.
  */
 import { isThenable } from '../../base/index.ts'
 import type { Caller } from '../../rpc/index.ts'
 import { InvalidOptionError, type Message } from '../../wire/index.ts'
 
 export interface PublishMiddleware {
-  /** Throwing refuses the publication: its text becomes the error of the acknowledgement. Returning a promise refuses it, too. */
+  /**
+   * Throwing refuses the publication: its text becomes the error of the acknowledgement. Returning
+   * a promise refuses it, too.
+   */
   before?(message: Message, context: { readonly caller: Caller }): void
-  /** This hook and the next two may be async. They are not awaited, and their results are ignored. */
+  /**
+   * This hook and the next two may be async. They are not awaited, and their results are ignored.
+   */
   after?(
     message: Message,
     context: { readonly caller: Caller; readonly deliveries: number },
   ): unknown
   /** Called when a `before` hook refuses a publication. */
   error?(message: Message, context: { readonly caller: Caller; readonly error: unknown }): unknown
-  /** Called when one of the other hooks here throws or rejects where that refuses nothing any more. Its own failure is dropped. */
+  /**
+   * Called when one of the other hooks here throws or rejects where that refuses nothing any more.
+   * Its own failure is dropped.
+   */
   failed?(error: unknown): unknown
 }
 
 const HOOKS = ['before', 'after', 'error', 'failed'] as const
 
-/** Hooks under other names would never run, and what they guard stand open. @throws InvalidOptionError */
+/**
+ * Hooks under other names would never run, and what they guard stand open.
+ * @throws InvalidOptionError
+ */
 export function checkHooks(where: 'calls' | 'publications', middleware: object): void {
   const hooks = HOOKS.map(
     (name) => (middleware as Readonly<Record<string, unknown>> | undefined)?.[name],
@@ -65,7 +78,10 @@ export function runAfter(
   for (const hooks of middleware) watch(hooks, () => hooks.after?.(message, context))
 }
 
-/** Calls a hook without awaiting it; a failure, at once or later, goes to `failed` of the same hooks. */
+/**
+ * Calls a hook without awaiting it; a failure, at once or later, goes to `failed` of the same
+ * hooks.
+ */
 function watch(hooks: PublishMiddleware, hook: () => unknown): void {
   settle(hook, (error) =>
     settle(

@@ -1,4 +1,7 @@
-/** Counts what comes in over all sessions of a node, and logs what is wrong with it: once per peer and interval. */
+/**
+ * Counts what comes in over all sessions of a node, and logs what is wrong with it: once per peer
+ * and interval.
+ */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { Subscriber } from '../../pubsub/index.ts'
 import { logOncePer, type OncePer, type RefusalLedger } from '../../telemetry/index.ts'
@@ -18,7 +21,9 @@ export interface OpenSession extends Subscriber {
   readonly connectedAt: number
   /** Its requests that are not answered. */
   readonly inFlight: { readonly size: number }
-  /** In a machine of several processes, further requests may wait here or run in another process. */
+  /**
+   * In a machine of several processes, further requests may wait here or run in another process.
+   */
   readonly machineCalls?: { readonly hasDeferred: boolean } | undefined
   /** Gives up its requests, and closes the connection with this reason. */
   disconnect(reason: string): void

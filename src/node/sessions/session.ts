@@ -1,9 +1,11 @@
 /**
  * One connection, and what its frames ask for.
  *
- * Every frame is parsed once, here, and its members are checked by the decoders of `wire`. An invalid one is counted, logged once per peer and
- * interval, and answered where the protocol has an answer. It affects no other frame: only a broken stream ends a connection. Requests run at the same
- * time and are answered as they finish; publish and subscribe frames of a connection keep their order.
+ * Every frame is parsed once, here, and its members are checked by the decoders of `wire`. An
+ * invalid one is counted, logged once per peer and interval, and answered where the protocol has an
+ * answer. It affects no other frame: only a broken stream ends a connection. Requests run at the
+ * same time and are answered as they finish; publish and subscribe frames of a connection keep
+ * their order.
  */
 import { LinkedList, TokenBucket } from '../../base/index.ts'
 import type { AcceptedPeer } from '../../fabric/index.ts'
@@ -81,7 +83,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     }
   }
 
-  /** The connection is that of a node. Requests on it come from clients that the node does not name. */
+  /**
+   * The connection is that of a node. Requests on it come from clients that the node does not name.
+   */
   becomeNode(clusterId: string): void {
     const { id, remote } = this.connection
     const { viewerTenant } = this.#caller
@@ -122,7 +126,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   disconnect(reason: string): void {
-    // The close takes a moment: until then, a request that waits could still get a message of a queue.
+    // The close takes a moment: until then, a request that waits could still get a message of a
+    // queue.
     this.#deps.fabric.requests.abandon(this)
     this.machineCalls?.close()
     this.#deps.topics.batches.flush()
@@ -362,7 +367,10 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.#send(encodeAck(idOf(frame.u), false, reason))
   }
 
-  /** Why an operation was not carried out, for its acknowledgement. Counts and logs what no rule of the node explains. */
+  /**
+   * Why an operation was not carried out, for its acknowledgement. Counts and logs what no rule of
+   * the node explains.
+   */
   #reasonOf(error: unknown): string {
     if (error instanceof RpcError) return String(error.details ?? error.message)
     if (error instanceof SubscriptionError) return error.message

@@ -1,6 +1,7 @@
 /**
- * Tenants of calls that go to other nodes. A node takes another's word for nothing here: with the name of the tenant travels a proof that whoever
- * sent the call holds the tenant's credential, which both nodes have in their settings. Whoever can make the proof could as well show the
+ * Tenants of calls that go to other nodes. A node takes another's word for nothing here: with the
+ * name of the tenant travels a proof that whoever sent the call holds the tenant's credential,
+ * which both nodes have in their settings. Whoever can make the proof could as well show the
  * credential. It is good for one command of one request.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'

@@ -1,4 +1,7 @@
-/** Publish, subscribe and presence on one connection: carries out their frames in order, and sends the notifications. */
+/**
+ * Publish, subscribe and presence on one connection: carries out their frames in order, and sends
+ * the notifications.
+ */
 import type { Subscriber } from '../../pubsub/index.ts'
 import { type Caller, knownIdentity } from '../../rpc/index.ts'
 import {
@@ -44,7 +47,10 @@ interface Answers {
   reasonOf(error: unknown): string
 }
 
-/** A replay rests while so much is waiting in the connection, far below what makes a slow consumer, bytes. */
+/**
+ * A replay rests while so much is waiting in the connection, far below what makes a slow consumer,
+ * bytes.
+ */
 const REPLAY_BUFFER_BYTES = 256 * 1024
 const REPLAY_PAUSE_MS = 5
 
@@ -133,7 +139,8 @@ export class TopicSession {
         if (missed.length > 0) this.#continueReplay(this.#holdBack(subscription, missed))
         return
       }
-      // The client's next publication may go to another node: that must know the subscription before the answer. Live messages wait until then.
+      // The client's next publication may go to another node: that must know the subscription
+      // before the answer. Live messages wait until then.
       const replay = this.#holdBack(subscription, missed)
       void synced.then(() => {
         this.#answers.send(encodeAck(u, true, null))
@@ -167,7 +174,8 @@ export class TopicSession {
           this.#owner.connection.send(encodeNotification(report, tail, 'live'))
           if (isFirst) this.#answers.send(encodeAck(u, true, null))
         } catch (error) {
-          // A watch must have no gap. A client that reconnects asks for all members, and learns why it can not have them.
+          // A watch must have no gap. A client that reconnects asks for all members, and learns why
+          // it can not have them.
           fabric.presence.unwatch(this.#owner, id)
           const why = `the members of ${topic} do not fit into one message: ${errorLine(error)}`
           if (isFirst) this.#answers.send(encodeAck(u, false, why))

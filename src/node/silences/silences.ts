@@ -1,7 +1,9 @@
 /**
- * What is planned work, and until when, as all nodes know it: a node that starts learns it from its first neighbour, and from its storage if it has one.
+ * What is planned work, and until when, as all nodes know it: a node that starts learns it from its
+ * first neighbour, and from its storage if it has one.
  *
- * There is one silence for each thing, and the latest counts. So it can be made longer, and one that was ended stays ended, also if a node sends an earlier one later.
+ * There is one silence for each thing, and the latest counts. So it can be made longer, and one
+ * that was ended stays ended, also if a node sends an earlier one later.
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../storage/index.ts'
@@ -26,7 +28,10 @@ const NAMESPACE = 'silences'
 export class Silences {
   readonly #host: Pick<SystemHost, 'env' | 'storage'>
   readonly #log: LogScope
-  /** By what they silence; also those that are over, for as long as a node that was away may send an earlier one. */
+  /**
+   * By what they silence; also those that are over, for as long as a node that was away may send an
+   * earlier one.
+   */
   readonly #silences = new Map<string, Silence>()
   readonly #observers = new Set<() => void>()
   #exchange: RecordExchange<Silence> | undefined
@@ -48,7 +53,10 @@ export class Silences {
     return this.running().find((one) => one.subject === subject && one.id === id)
   }
 
-  /** @param until now or earlier: ends the silence. @throws Error (by way of the promise) where no more can be remembered */
+  /**
+   * @param until now or earlier: ends the silence.
+   * @throws Error (by way of the promise) where no more can be remembered
+   */
   async set(silence: Omit<Silence, 'at'>): Promise<void> {
     const now = this.#host.env.clock.wall()
     const { at = 0 } = this.#silences.get(keyOf(silence)) ?? {}
@@ -63,13 +71,19 @@ export class Silences {
     await this.#store(learned)
   }
 
-  /** Calls back when something is silenced, or a silence is ended, here or elsewhere. Not when one ends by itself. */
+  /**
+   * Calls back when something is silenced, or a silence is ended, here or elsewhere. Not when one
+   * ends by itself.
+   */
   observe(observer: () => void): Cancel {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
   }
 
-  /** Takes up what earlier runs kept. @throws StorageError (by way of the promise) */
+  /**
+   * Takes up what earlier runs kept.
+   * @throws StorageError (by way of the promise)
+   */
   async restore(): Promise<void> {
     const keys = this.#keys()
     if (keys === undefined) return

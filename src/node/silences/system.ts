@@ -1,4 +1,7 @@
-/** Silences for planned work, as a system of a node. Each node has it: also one that is not monitored passes them on. */
+/**
+ * Silences for planned work, as a system of a node. Each node has it: also one that is not
+ * monitored passes them on.
+ */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import type { Silences } from './silences.ts'
 

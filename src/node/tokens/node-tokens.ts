@@ -1,8 +1,9 @@
 /**
- * Signed tokens at this node: it checks them by its keys and the list of revoked ones, signs new ones, and knows when each was used here last.
+ * Signed tokens at this node: it checks them by its keys and the list of revoked ones, signs new
+ * ones, and knows when each was used here last.
  *
- * A node that has just started has missed what was revoked meanwhile. Before it accepts its first token, it waits for a neighbour to tell, as long as
- * it can expect one.
+ * A node that has just started has missed what was revoked meanwhile. Before it accepts its first
+ * token, it waits for a neighbour to tell, as long as it can expect one.
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -111,7 +112,10 @@ export class NodeTokens {
     return { text, token }
   }
 
-  /** Creates none. @throws AccessSettingsError as {@link create} does */
+  /**
+   * Creates none.
+   * @throws AccessSettingsError as {@link create} does
+   */
   async refuseImpossible(wanted: NewToken): Promise<void> {
     await this.#sign(wanted)
   }

@@ -1,7 +1,8 @@
 /**
  * Revoked tokens on their way to all nodes, as {@link RecordExchange} sends them.
  *
- * Other clusters get no names of people. Nobody can revoke the tokens of others by this: their ids are told only once they are revoked.
+ * Other clusters get no names of people. Nobody can revoke the tokens of others by this: their ids
+ * are told only once they are revoked.
  */
 import type { Env } from '../../base/index.ts'
 import type { PeerSender } from '../../fabric/index.ts'

@@ -1,4 +1,7 @@
-/** Signed tokens that were revoked: each is remembered until it would have expired, also over a restart. */
+/**
+ * Signed tokens that were revoked: each is remembered until it would have expired, also over a
+ * restart.
+ */
 import type { Clock, LogScope } from '../../base/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../storage/index.ts'
 import { errorLine, type RevokedToken } from '../../wire/index.ts'
@@ -31,7 +34,10 @@ export class Revocations {
     return this.#revoked.get(id)
   }
 
-  /** Takes up what earlier runs kept. @throws StorageError (by way of the promise) */
+  /**
+   * Takes up what earlier runs kept.
+   * @throws StorageError (by way of the promise)
+   */
   async restore(keys: Promised<KeyValueStore>): Promise<void> {
     this.#keys = keys
     const nowMs = this.#clock.wall() * 1000

@@ -1,4 +1,7 @@
-/** Signed tokens, as a system of a node. Each node has it: also one without keys passes on what was revoked. */
+/**
+ * Signed tokens, as a system of a node. Each node has it: also one without keys passes on what was
+ * revoked.
+ */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { tokenActions } from './actions.ts'
 import type { NodeTokens } from './node-tokens.ts'

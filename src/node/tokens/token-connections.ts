@@ -1,4 +1,7 @@
-/** Clients of the fabric with signed tokens: how they are let in, and how their connections end with the token. */
+/**
+ * Clients of the fabric with signed tokens: how they are let in, and how their connections end with
+ * the token.
+ */
 import type { Cancel, Env } from '../../base/index.ts'
 import { fabricLimits, type Settings } from '../../settings/index.ts'
 import type { AccessOptions, Connection } from '../../transport/index.ts'
@@ -29,7 +32,10 @@ export function signedTokenReader(
   }
 }
 
-/** Ends connections whose token has expired or was revoked. @returns how to stop */
+/**
+ * Ends connections whose token has expired or was revoked.
+ * @returns how to stop
+ */
 export function endWithTokens(
   timers: Env['timers'],
   tokens: NodeTokens,

@@ -1,4 +1,7 @@
-/** Who may use the monitoring service by name: holders of tokens, keys and certificates to which the settings give a role, and of signed tokens. */
+/**
+ * Who may use the monitoring service by name: holders of tokens, keys and certificates to which the
+ * settings give a role, and of signed tokens.
+ */
 import {
   bearerOf,
   type FindHolder,

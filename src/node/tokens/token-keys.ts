@@ -1,8 +1,10 @@
 /**
- * Signed tokens (JSON Web Tokens, RFC 7519): they name a person or program, its role and their end, so a node checks them without asking anybody.
+ * Signed tokens (JSON Web Tokens, RFC 7519): they name a person or program, its role and their end,
+ * so a node checks them without asking anybody.
  *
- * A key is a file: a secret text for HMAC-SHA256, which signs and checks, or an Ed25519 key as PEM, of which the public half checks only. The library
- * is loaded with the first key, so that nodes without one do not pay for it.
+ * A key is a file: a secret text for HMAC-SHA256, which signs and checks, or an Ed25519 key as PEM,
+ * of which the public half checks only. The library is loaded with the first key, so that nodes
+ * without one do not pay for it.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
 import type { JWTPayload } from 'jose'
@@ -66,7 +68,10 @@ export class TokenKeys {
     this.#keys = keys
   }
 
-  /** @throws AccessSettingsError where all keys are public, and for a name or a life that no token can have */
+  /**
+   * @throws AccessSettingsError where all keys are public, and for a name or a life that no token
+   *   can have
+   */
   async sign({ expiresAt, id, issuedAt, name, role }: SignedToken): Promise<string> {
     if (this.#keys.length === 0)
       throw new AccessSettingsError(
@@ -93,7 +98,10 @@ export class TokenKeys {
       .sign(key.sign)
   }
 
-  /** Undefined: none of these keys has signed it. @param now Unix seconds */
+  /**
+   * Undefined: none of these keys has signed it.
+   * @param now Unix seconds
+   */
   async read(text: string, now: number): Promise<SignedToken | TokenRefusal | undefined> {
     for (const key of this.#keys) {
       const found = await this.#readWith(key, text, now)

@@ -1,6 +1,6 @@
 /**
- * The tracer of a node, and where its spans go: to the collector of its settings, or else to whatever OpenTelemetry SDK the application has
- * registered, be it later than the node was started.
+ * The tracer of a node, and where its spans go: to the collector of its settings, or else to
+ * whatever OpenTelemetry SDK the application has registered, be it later than the node was started.
  */
 
 import { type Env, isOpenTelemetryRegistered } from '../../base/index.ts'
@@ -49,7 +49,10 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
     })
   }
 
-  /** Looks whether there is an SDK by now; the first requests after that go untraced, while the API is loaded. */
+  /**
+   * Looks whether there is an SDK by now; the first requests after that go untraced, while the API
+   * is loaded.
+   */
   function look(): SpanRecorder | undefined {
     if (recorder === undefined && settings.otlpEndpoint === null && isOpenTelemetryRegistered())
       loading ??= join()

@@ -1,9 +1,10 @@
 /**
- * Spans to a collector: recorded as text of the OTLP, and sent by the exporter of the OpenTelemetry SDK, which knows its environment variables, tries
- * again and gives up. Loaded only by a node that was given a collector.
+ * Spans to a collector: recorded as text of the OTLP, and sent by the exporter of the OpenTelemetry
+ * SDK, which knows its environment variables, tries again and gives up. Loaded only by a node that
+ * was given a collector.
  *
- * A collector that is out of reach costs its spans and one warning an interval, nothing else: the queue is bounded, and so is the time that a
- * stopping node waits for the last batch.
+ * A collector that is out of reach costs its spans and one warning an interval, nothing else: the
+ * queue is bounded, and so is the time that a stopping node waits for the last batch.
  */
 import * as api from '@opentelemetry/api'
 import {
@@ -26,7 +27,10 @@ export interface OtlpOptions {
   readonly endpoint: string
   /** Of the work that came without a context, the share that begins a trace. */
   readonly sampleRatio: number
-  /** Where the environment names no service: all nodes of a cluster are one (semantic conventions, Service). */
+  /**
+   * Where the environment names no service: all nodes of a cluster are one (semantic conventions,
+   * Service).
+   */
   readonly clusterId: string
   readonly nodeName: string
   readonly nodeId: string
@@ -122,7 +126,10 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
   }
 }
 
-/** A base URL gets the path of traces, with or without a path of its own (OTLP Exporter, Endpoint URLs). */
+/**
+ * A base URL gets the path of traces, with or without a path of its own (OTLP Exporter, Endpoint
+ * URLs).
+ */
 function tracesUrl(endpoint: string): URL {
   const url = new URL(endpoint)
   if (!url.pathname.endsWith(TRACES_PATH)) url.pathname = url.pathname.replace(/\/*$/, TRACES_PATH)
@@ -165,7 +172,10 @@ interface Outcome {
   readonly refused: number
 }
 
-/** Sends batches, one at a time; never rejects. One that is not answered keeps the process alive for {@link EXPORT_TIMEOUT_MS} at most. */
+/**
+ * Sends batches, one at a time; never rejects. One that is not answered keeps the process alive for
+ * {@link EXPORT_TIMEOUT_MS} at most.
+ */
 function createExporter(url: string): (batch: SpanBatch) => Promise<Outcome> {
   const options = convertLegacyHttpOptions(
     { url, timeoutMillis: EXPORT_TIMEOUT_MS },

@@ -1,8 +1,10 @@
 /**
- * Spans on their way to an exporter: gathered in bodies of requests, sent one after another, and counted when there are more than the exporter takes.
+ * Spans on their way to an exporter: gathered in bodies of requests, sent one after another, and
+ * counted when there are more than the exporter takes.
  *
- * They are written into the body some at a time: often enough that they do not outlive the young generation of the heap, as what waits for a request
- * would, and so many at once that the code which does it is warm.
+ * They are written into the body some at a time: often enough that they do not outlive the young
+ * generation of the heap, as what waits for a request would, and so many at once that the code
+ * which does it is warm.
  */
 import type { Timers } from '../../base/index.ts'
 import type { EndedSpan } from '../../telemetry/index.ts'

@@ -4,7 +4,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 export interface AttachOptions {
   /** Where clients connect: `ws://host:3000/mpreg`. False: nowhere. Default `/mpreg`. */
   readonly path?: string | false | undefined
-  /** The path of the dashboard and the management API, such as `/admin`. They always need a token there. They share the origin of the program's pages, whose scripts can therefore use the session of an operator. Default: they are not served. */
+  /**
+   * The path of the dashboard and the management API, such as `/admin`. They always need a token
+   * there. They share the origin of the program's pages, whose scripts can therefore use the
+   * session of an operator. Default: they are not served.
+   */
   readonly dashboard?: string | undefined
   /** Serves chosen functions over HTTP. Default: none. */
   readonly gateway?: GatewayOptions | undefined
@@ -12,7 +16,10 @@ export interface AttachOptions {
   readonly closeServer?: (() => unknown) | undefined
 }
 
-/** `POST /api/NAME` calls a function with the body as its arguments, and `GET /api/openapi.json` describes the functions. */
+/**
+ * `POST /api/NAME` calls a function with the body as its arguments, and `GET /api/openapi.json`
+ * describes the functions.
+ */
 export interface GatewayOptions {
   /** The names of the functions, on whichever nodes they are. No other function can be called. */
   readonly functions: readonly string[]
@@ -26,13 +33,20 @@ export interface GatewayOptions {
   readonly title?: string | undefined
 }
 
-/** A node on the port of a web server. It disconnects its clients when the server closes, and ends when the node stops. */
+/**
+ * A node on the port of a web server. It disconnects its clients when the server closes, and ends
+ * when the node stops.
+ */
 export interface Attachment {
   /**
-   * Answers a request for the dashboard or the gateway. Only needed for requests that bypass the `request` event of the server.
+   * Answers a request for the dashboard or the gateway. Only needed for requests that bypass the
+   * `request` event of the server.
    * @returns false: the path belongs to the program, and the request is untouched
    */
   handle(request: IncomingMessage, response: ServerResponse): boolean
-  /** Closes the connections of clients once their calls have ended, at the latest after 5 s. The paths then answer 503. Idempotent. */
+  /**
+   * Closes the connections of clients once their calls have ended, at the latest after 5 s. The
+   * paths then answer 503. Idempotent.
+   */
   close(): Promise<void>
 }

@@ -38,8 +38,8 @@ export function sendError(response: ServerResponse, error: GatewayError): void {
 }
 
 /**
- * The caller may be anybody. It gets what a function has sent on purpose as an `RpcError`, and what is wrong with its arguments, but nothing of
- * other exceptions, or of the nodes.
+ * The caller may be anybody. It gets what a function has sent on purpose as an `RpcError`, and what
+ * is wrong with its arguments, but nothing of other exceptions, or of the nodes.
  */
 export function failureOfCall(fun: string, error: RpcError): GatewayError {
   const { code, rpcCode } = error

@@ -8,7 +8,8 @@ const JSON_TYPE = /^application\/json\s*(?:;|$)/i
 
 /**
  * The arguments of a call as JSON text: an array of positional ones, or an object of named ones.
- * @throws GatewayError 400, 413 or 415; Error if the program has read the body, which would otherwise count as no arguments
+ * @throws GatewayError 400, 413 or 415; Error if the program has read the body, which would
+ *   otherwise count as no arguments
  */
 export async function readArguments(request: IncomingMessage, bytesMax: number): Promise<string> {
   if (request.readableDidRead)

@@ -1,4 +1,6 @@
-/** The OpenAPI document of a gateway, from the descriptions that the catalog has of its functions. */
+/**
+ * The OpenAPI document of a gateway, from the descriptions that the catalog has of its functions.
+ */
 import type { Caller, RpcSpec } from '../../rpc/index.ts'
 import { encodeJson, errorLine, RpcError } from '../../wire/index.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'

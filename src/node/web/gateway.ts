@@ -1,4 +1,7 @@
-/** The HTTP gateway: a request becomes a call, made with the name and the rights of the token that the request shows. */
+/**
+ * The HTTP gateway: a request becomes a call, made with the name and the rights of the token that
+ * the request shows.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hostForUrl, LinkedList, type LogScope } from '../../base/index.ts'
 import { type Caller, resultIn } from '../../rpc/index.ts'
@@ -141,7 +144,11 @@ export class Gateway {
     }
   }
 
-  /** By way of the frame that a client would send, so that the same checks hold and numbers stay as they are written. @throws FrameError */
+  /**
+   * By way of the frame that a client would send, so that the same checks hold and numbers stay as
+   * they are written.
+   * @throws FrameError
+   */
   #requestOf(fun: string, argumentsText: string, { headers }: IncomingMessage): RpcRequest {
     const { traceparent, tracestate } = headers
     const head = JSON.stringify({
@@ -156,7 +163,10 @@ export class Gateway {
     return decodeRpcRequest(JSON.parse(frame), frame)
   }
 
-  /** The answer as on the wire. Undefined: the caller has gone, and the signal of the call has aborted. */
+  /**
+   * The answer as on the wire. Undefined: the caller has gone, and the signal of the call has
+   * aborted.
+   */
   #execute(
     request: RpcRequest,
     caller: Caller,

@@ -1,8 +1,9 @@
 /**
  * Takes requests and upgrades from an HTTP server before its listeners get them.
  *
- * One more listener would not do: the others would still run. A framework would answer 404 to the same request, and `ws` would complete or refuse the
- * same handshake. So the `emit` method of the server is wrapped, which also works for listeners that are added or replaced later.
+ * One more listener would not do: the others would still run. A framework would answer 404 to the
+ * same request, and `ws` would complete or refuse the same handshake. So the `emit` method of the
+ * server is wrapped, which also works for listeners that are added or replaced later.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
@@ -13,7 +14,10 @@ import { Server as TlsServer } from 'node:tls'
 export interface Interceptor {
   handle(request: IncomingMessage, response: ServerResponse): boolean
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean
-  /** Called when the server stops accepting. It then waits for all its connections, upgraded ones included. */
+  /**
+   * Called when the server stops accepting. It then waits for all its connections, upgraded ones
+   * included.
+   */
   serverCloses(): void
 }
 
@@ -50,8 +54,9 @@ export function pathOf({ url = '' }: IncomingMessage): string {
 }
 
 /**
- * A server without a listener for upgrades serves them as plain requests (RFC 9110 §7.8), and clients that offer `h2c` with every request rely on
- * that. The server has let go of the connection by now, so it gets it back, with the same request less its `Upgrade` header.
+ * A server without a listener for upgrades serves them as plain requests (RFC 9110 §7.8), and
+ * clients that offer `h2c` with every request rely on that. The server has let go of the connection
+ * by now, so it gets it back, with the same request less its `Upgrade` header.
  */
 function declineUpgrade(this: Server, ...[request, socket, head]: Upgrade): void {
   if (this.listenerCount('upgrade') > 1) return

@@ -49,7 +49,10 @@ export class LiveClients {
     this.#upgrades.upgrade(request, socket, head)
   }
 
-  /** Closes each connection when it has no running call. Resolves when all are gone, or after {@link reopen}. */
+  /**
+   * Closes each connection when it has no running call. Resolves when all are gone, or after
+   * {@link reopen}.
+   */
   close(): Promise<void> {
     const { clock, timers } = this.#host.env
     const deadlineMs = clock.monotonic() + CALLS_END_MS
@@ -76,7 +79,8 @@ export class LiveClients {
     for (const { connection, inFlight, machineCalls } of this.#host.sessions) {
       if (!this.has(connection.id)) continue
       const isIdle = inFlight.size === 0 && machineCalls?.hasDeferred !== true
-      // By this reason a client knows that its unanswered calls have not run, and may send them elsewhere.
+      // By this reason a client knows that its unanswered calls have not run, and may send them
+      // elsewhere.
       if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
       else if (isOverdue) connection.close(CLOSE_GOING_AWAY, 'the web server stops')
     }

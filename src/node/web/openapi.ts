@@ -111,11 +111,17 @@ function positionalSchema(parameters: readonly Parameter[], parameterSchema: Sch
   }
 }
 
-/** Makes the schemas of parameters and results, and keeps those that the document has under `components`. */
+/**
+ * Makes the schemas of parameters and results, and keeps those that the document has under
+ * `components`.
+ */
 class Schemas {
   readonly components: Record<string, Schema> = { Error: ERROR_SCHEMA }
 
-  /** References begin at the root of their schema, and tools resolve them from that of the document. So a schema that has some is moved. */
+  /**
+   * References begin at the root of their schema, and tools resolve them from that of the document.
+   * So a schema that has some is moved.
+   */
   of({ json_schema, type_spec }: RpcSpec['return_spec'], title: string): Schema {
     if (json_schema === undefined) return schemaOfType(type_spec)
     const text = JSON.stringify(json_schema)

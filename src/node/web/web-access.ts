@@ -43,10 +43,12 @@ export class WebAccess implements AccessPolicy {
   }
 
   /**
-   * A client certificate is left out: the authorities of the web server have verified it, not those of the node.
+   * A client certificate is left out: the authorities of the web server have verified it, not those
+   * of the node.
    *
-   * The server's own pages need no entry in `allowed_origins` if they must show a token. Without tokens they do: any page can become "own" by a
-   * name that it points at this machine (DNS rebinding).
+   * The server's own pages need no entry in `allowed_origins` if they must show a token. Without
+   * tokens they do: any page can become "own" by a name that it points at this machine (DNS
+   * rebinding).
    */
   #forOwnPort({ headers, path, remoteAddress }: AccessRequest): AccessRequest {
     if (!this.credentialsRequired || !isOwnPage(headers)) return { headers, path, remoteAddress }

@@ -1,4 +1,7 @@
-/** Functions of every node, whatever systems it has. Their function id equals their name: other nodes drop them otherwise. */
+/**
+ * Functions of every node, whatever systems it has. Their function id equals their name: other
+ * nodes drop them otherwise.
+ */
 import type { PeerViews } from '../../fabric/index.ts'
 import type { Call } from '../../rpc/index.ts'
 import type { SystemFunction } from '../../systems/contract/index.ts'
@@ -38,7 +41,8 @@ export function builtins(
     {
       name: 'cluster_map',
       run({ caller }: Call) {
-        // The addresses of the nodes are not public. Clients of every release stay at their seeds when a map names no nodes.
+        // The addresses of the nodes are not public. Clients of every release stay at their seeds
+        // when a map names no nodes.
         if (isFromWeb(caller.connectionId)) return { nodes: [], seeds_only: true }
         const url = monitoringUrl()
         return { ...views().clusterMap(), ...(url !== null && { monitoring_url: url }) }

@@ -1,4 +1,7 @@
-/** What follows from the definitions of systems without a node: which are loaded, and what they declare together. */
+/**
+ * What follows from the definitions of systems without a node: which are loaded, and what they
+ * declare together.
+ */
 import { type BuiltinFunctions, createBuiltinFunctions } from '../../rpc/index.ts'
 import type { Settings, Subsystem } from '../../settings/index.ts'
 import type {
@@ -69,7 +72,10 @@ export interface Declarations {
   readonly doctors: readonly SystemDoctor[]
 }
 
-/** @param own systems of the user, after those of every node. @throws InvalidOptionError */
+/**
+ * @param own systems of the user, after those of every node.
+ * @throws InvalidOptionError
+ */
 export function declarationsOf(own: readonly SystemDefinition[] = []): Declarations {
   checkDefinitions(own)
   const all = [...definitions, ...own]
@@ -126,7 +132,11 @@ function checkDefinitions(own: readonly SystemDefinition[]): void {
 
 const titleOf = ({ name, subject }: ActionDefinition): string => `${subject} ${name}`
 
-/** Their names are parts of paths. @param known those of others, to which these are added. @throws InvalidOptionError */
+/**
+ * Their names are parts of paths.
+ * @param known those of others, to which these are added.
+ * @throws InvalidOptionError
+ */
 function checkActions(
   system: string,
   actions: readonly ActionDefinition[],

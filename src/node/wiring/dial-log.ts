@@ -1,4 +1,7 @@
-/** Dials that failed, for those who ask why; a credential that was refused is worth a line, as no later attempt mends it. */
+/**
+ * Dials that failed, for those who ask why; a credential that was refused is worth a line, as no
+ * later attempt mends it.
+ */
 import type { Env } from '../../base/index.ts'
 import { logOncePer, type RefusalLedger } from '../../telemetry/index.ts'
 import { AccessDeniedError } from '../../transport/index.ts'

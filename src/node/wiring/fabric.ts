@@ -1,6 +1,8 @@
 /**
- * The node's part in the fabric: catalog, links, gossip, failure detection, dialing and routes. The constructor makes them, and then connects those that need
- * each other. What each of them decides is its own business; the handlers here say which of them learn of a link, a departure, or a dead node.
+ * The node's part in the fabric: catalog, links, gossip, failure detection, dialing and routes. The
+ * constructor makes them, and then connects those that need each other. What each of them decides
+ * is its own business; the handlers here say which of them learn of a link, a departure, or a dead
+ * node.
  */
 
 import { type Cancel, comparableNodeUrl, isDnsPeerUrl, isSameNodeUrl } from '../../base/index.ts'
@@ -201,7 +203,10 @@ export class Fabric {
     this.#refusedCall = refusedCall
   }
 
-  /** Announces what the node offers and begins to dial. Resolves when the configured peers have been tried. */
+  /**
+   * Announces what the node offers and begins to dial. Resolves when the configured peers have been
+   * tried.
+   */
   async start(): Promise<void> {
     const { catalog, gossip, peers } = this
     const { env, settings } = this.#host
@@ -221,7 +226,10 @@ export class Fabric {
     await this.dialing.start()
   }
 
-  /** Takes this node out of the fabric while it runs. @param afterMs links stay open for so long, unless {@link attach} comes first */
+  /**
+   * Takes this node out of the fabric while it runs.
+   * @param afterMs links stay open for so long, unless {@link attach} comes first
+   */
   detach(afterMs: number): void {
     this.isDetached = true
     this.#cancelDetaching = this.#host.env.timers.after(afterMs, () => {
@@ -231,7 +239,10 @@ export class Fabric {
     })
   }
 
-  /** Ends {@link detach}: other nodes admit it again once they have forgotten its goodbye (`goodbye_reconnect_grace_seconds`). */
+  /**
+   * Ends {@link detach}: other nodes admit it again once they have forgotten its goodbye
+   * (`goodbye_reconnect_grace_seconds`).
+   */
   attach(): void {
     this.isDetached = false
     if (this.#cancelDetaching !== undefined) {
@@ -248,7 +259,8 @@ export class Fabric {
     const { timers } = this.#host.env
     this.dialing.stop()
     this.hubs?.stop()
-    // First, over links still open: the own incarnation is the highest there is, and from now on this node neither refutes nor suspects.
+    // First, over links still open: the own incarnation is the highest there is, and from now on
+    // this node neither refutes nor suspects.
     this.membership.stop()
     this.routing.stop(true)
     const goodbye = this.peers.goodbye(reason)
@@ -345,7 +357,8 @@ export class Fabric {
         ],
         frameBytesMax: settings.peerMessageBytesMax,
         requirePeerIdentity: isCredentialRequired(settings),
-        // One token shared by all nodes is the usual case: its name says that a node is one of them, not which.
+        // One token shared by all nodes is the usual case: its name says that a node is one of
+        // them, not which.
         credentialPerNode: false,
         extensions: extensionsOf(settings, role),
       },
@@ -378,7 +391,10 @@ export class Fabric {
     )
   }
 
-  /** @param links on a leaf all of them: what nodes of older releases in its cluster offer, it passes on to its hubs */
+  /**
+   * @param links on a leaf all of them: what nodes of older releases in its cluster offer, it
+   *   passes on to its hubs
+   */
   #createGossip(links: MeshLinks): Gossip {
     const { diagnostics, env, settings } = this.#host
     return new Gossip(
@@ -498,10 +514,12 @@ export class Fabric {
   }
 
   /**
-   * The last link to a node has ended. That alone does not make the node dead: membership probes it through others, or suspects it if it does
-   * not speak SWIM. Routes through the link are withdrawn, and a configured peer is dialled again soon.
+   * The last link to a node has ended. That alone does not make the node dead: membership probes it
+   * through others, or suspects it if it does not speak SWIM. Routes through the link are
+   * withdrawn, and a configured peer is dialled again soon.
    *
-   * `RemoteCalls` observes the same event, and gives up the open calls that were sent over the link.
+   * `RemoteCalls` observes the same event, and gives up the open calls that were sent over the
+   * link.
    */
   #onLinkLost(event: Extract<ConnectionEvent, { type: 'connection_lost' }>): void {
     const { cluster_id: cluster, node_url: peer, why } = event
@@ -522,7 +540,10 @@ export class Fabric {
     if (delta !== undefined) this.gossip.publishCatalog(delta)
   }
 
-  /** Ends the record of a process whose goodbye was heard through failure detection alone. All others hear it the same way. */
+  /**
+   * Ends the record of a process whose goodbye was heard through failure detection alone. All
+   * others hear it the same way.
+   */
   #endRecord(id: string): void {
     const { catalog, membership, peers } = this
     // A linked node says it itself, with all that belongs to it.

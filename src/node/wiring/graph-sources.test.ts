@@ -5,7 +5,10 @@ import { GraphSources, type GraphSourcesDeps } from './graph-sources.ts'
 
 const MIB = 2 ** 20
 
-/** This node is a1 of cluster a; b1 and b2 of cluster b are linked to it, b3 is not, and c1 is of a cluster further away. */
+/**
+ * This node is a1 of cluster a; b1 and b2 of cluster b are linked to it, b3 is not, and c1 is of a
+ * cluster further away.
+ */
 function world(costs: GraphSourcesDeps['neighbors']['costs'] = {}) {
   const env = createVirtualEnv({ seed: 1 })
   const dead = new Set<string>()

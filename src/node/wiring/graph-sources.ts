@@ -1,8 +1,10 @@
 /**
- * What a node measures of the clusters next door: round trips, answers to probes, how full its send buffers are, who is alive, and how many clients
- * each has. Every value is read at its source; what is not measured is left out.
+ * What a node measures of the clusters next door: round trips, answers to probes, how full its send
+ * buffers are, who is alive, and how many clients each has. Every value is read at its source; what
+ * is not measured is left out.
  *
- * Clusters with several links are as good as the best of them, since a message takes that one. Each source passes once over the links or nodes.
+ * Clusters with several links are as good as the best of them, since a message takes that one. Each
+ * source passes once over the links or nodes.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import type {
@@ -69,8 +71,8 @@ export class GraphSources {
 
   /** A probe of a linked node has ended. */
   probed({ cause, duration_ms, extended, result, target_node: target }: ProbeRecord): void {
-    // A node that was paused has not measured anything, and a probe about a lost link has no link to measure.
-    // One that ends after its link would be remembered for ever.
+    // A node that was paused has not measured anything, and a probe about a lost link has no link
+    // to measure. One that ends after its link would be remembered for ever.
     const { sender } = this.#deps.peers
     if (cause !== 'round' || extended || sender.bufferedBytes(target) === undefined) return
     const probes = this.#outcomes.get(target) ?? new BoundedQueue<Outcome>(PROBES_COUNTED)
@@ -151,7 +153,10 @@ export class GraphSources {
     return this.#edge('jitter', clusterId, sum / (answered.length - 1), last.atMs)
   }
 
-  /** The part of the nodes of each cluster that is alive, and of their room for clients that is taken. They are assumed to have as much as this one. */
+  /**
+   * The part of the nodes of each cluster that is alive, and of their room for clients that is
+   * taken. They are assumed to have as much as this one.
+   */
   *#clusters(): Generator<MetricSample> {
     const { catalog, neighbors, settings } = this.#deps
     const nextDoor = new Set([this.#own])

@@ -1,4 +1,7 @@
-/** Opens connections to other nodes: with the credentials and limits of the settings, and only to clusters that this node may dial. */
+/**
+ * Opens connections to other nodes: with the credentials and limits of the settings, and only to
+ * clusters that this node may dial.
+ */
 import { isEncryptedUrl, isSameNodeUrl } from '../../base/index.ts'
 import { type Catalog, type Dialing, dialUrlOf, type Hubs, type Peers } from '../../fabric/index.ts'
 import {
@@ -87,7 +90,10 @@ export class LinkDialer {
     return isKnown ? dialing?.dial(nodeId, 'rpc_response_reply_to') : undefined
   }
 
-  /** Whether this node links to a node by itself. It dials clusters that a bridge leads to; those that are merely admitted dial this one. */
+  /**
+   * Whether this node links to a node by itself. It dials clusters that a bridge leads to; those
+   * that are merely admitted dial this one.
+   */
   mayDial(cluster: string, nodeId: string): Permission {
     const { clusterId, federationConfig } = this.#host.settings
     const { hubs, peers } = this.#parts as DialerParts
@@ -111,7 +117,10 @@ export class LinkDialer {
       : decision
   }
 
-  /** Addresses also come from gossip and registries, which the check of the settings cannot see. A plain dial would expose the node's token. */
+  /**
+   * Addresses also come from gossip and registries, which the check of the settings cannot see. A
+   * plain dial would expose the node's token.
+   */
   #dial(url: string, options: DialOptions): Promise<Connection> {
     if (!this.#host.settings.tlsOnly || isEncryptedUrl(url)) return this.#network.dial(url, options)
     const message = `${url} has no TLS, and this node has tls_only: let the other node listen on wss, and advertise that address`

@@ -1,6 +1,6 @@
 /**
- * The clusters next door, as a graph: what the links themselves show. It is measured while the node runs, and watched together with the map of
- * link-state routing where there is one.
+ * The clusters next door, as a graph: what the links themselves show. It is measured while the node
+ * runs, and watched together with the map of link-state routing where there is one.
  */
 import type { Env } from '../../base/index.ts'
 import {

@@ -12,7 +12,10 @@ export interface NeighborLinksDeps {
   readonly settings: Pick<Settings, 'clusterId' | 'fabricRouteLinkCosts'>
   readonly catalog: Catalog
   readonly peers: Peers
-  /** False for a neighbour that was found dead: its link may stay open for a while, and leads nowhere. */
+  /**
+   * False for a neighbour that was found dead: its link may stay open for a while, and leads
+   * nowhere.
+   */
   isAlive(nodeId: string): boolean
 }
 
@@ -47,7 +50,9 @@ export class NeighborLinks {
     }
   }
 
-  /** Of the best links to a cluster, as measured or as the operator says; undefined: there are none. */
+  /**
+   * Of the best links to a cluster, as measured or as the operator says; undefined: there are none.
+   */
   linkMetrics(cluster: string): LinkMetrics | undefined {
     const links = this.#deps.peers.sender
     let roundTripMs: number | undefined
@@ -72,8 +77,8 @@ export class NeighborLinks {
 }
 
 /**
- * Measurements vary, routes must not: steps of 1 ms up to 10 ms, of 10 ms up to 100 ms, of 100 ms above. Links of about the same latency are equal, so
- * that traffic can be spread over them.
+ * Measurements vary, routes must not: steps of 1 ms up to 10 ms, of 10 ms up to 100 ms, of 100 ms
+ * above. Links of about the same latency are equal, so that traffic can be spread over them.
  */
 function coarseLatencyMs(ms: number): number {
   if (ms < 10) return Math.round(ms)

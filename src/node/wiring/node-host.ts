@@ -1,6 +1,6 @@
 /**
- * The parts of a node that exist from its creation on, each made after those it needs. With them a node runs functions, publishes and has queues
- * by itself; `join` adds what other nodes have.
+ * The parts of a node that exist from its creation on, each made after those it needs. With them a
+ * node runs functions, publishes and has queues by itself; `join` adds what other nodes have.
  */
 
 import { Visibility } from '../../authorization/index.ts'
@@ -44,12 +44,19 @@ export interface HostDeps {
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
 
-/** Different refusals remembered: enough that a flood of one kind does not hide what else is wrong. */
+/**
+ * Different refusals remembered: enough that a flood of one kind does not hide what else is wrong.
+ */
 const REFUSALS_KEPT = 1_000
 const COMMANDS_PER_REQUEST_MAX = 1000
-/** Functions and subscriptions: what other nodes take from one, less room for its queues, services and caches. */
+/**
+ * Functions and subscriptions: what other nodes take from one, less room for its queues, services
+ * and caches.
+ */
 const OFFERED_MAX = ENTRIES_PER_OWNER_MAX - 20_000
-/** What the results and references of one request may come to: several times the largest message. */
+/**
+ * What the results and references of one request may come to: several times the largest message.
+ */
 const RESULT_CHARACTERS_MAX = 128 * 1024 * 1024
 
 export class NodeHost {
@@ -205,7 +212,8 @@ export class NodeHost {
         middleware: this.callMiddleware,
         remote: this.placement,
         tracer: this.tracer,
-        // A function of the node itself waits for other nodes: where they are, something else is wrong.
+        // A function of the node itself waits for other nodes: where they are, something else is
+        // wrong.
         expired: (fun, seconds) =>
           refusals.record(
             'timeout',
@@ -263,7 +271,10 @@ export class NodeHost {
   }
 }
 
-/** What a member must not forget is in a file of its own, so that a copy can take the place of a damaged database. */
+/**
+ * What a member must not forget is in a file of its own, so that a copy can take the place of a
+ * damaged database.
+ */
 function hasJournal(storage: NodeStorage | undefined): boolean {
   return (
     storage !== undefined &&
@@ -273,7 +284,9 @@ function hasJournal(storage: NodeStorage | undefined): boolean {
   )
 }
 
-/** A copy of a member's storage has forgotten votes: it must not take the place of a damaged one. */
+/**
+ * A copy of a member's storage has forgotten votes: it must not take the place of a damaged one.
+ */
 function damageOfMember(error: unknown, node: string): unknown {
   if (
     !(error instanceof StorageError) ||

@@ -1,4 +1,7 @@
-/** What a node offers to the fabric, as catalog entries without owner and time: those are the announcer's. */
+/**
+ * What a node offers to the fabric, as catalog entries without owner and time: those are the
+ * announcer's.
+ */
 import type { Offer, Offers } from '../../fabric/index.ts'
 import { type RegisteredFunction, sharesSpec, summaryOf } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -49,7 +52,8 @@ export function createOffers(
     subscriptionId,
   }: Subscription): Offer<TopicEntry> => ({
     subscription_id: subscriptionId,
-    // An entry does not say that a client compares a pattern literally, so other nodes may send messages that only seem to match.
+    // An entry does not say that a client compares a pattern literally, so other nodes may send
+    // messages that only seem to match.
     patterns: [...new Set(patterns.map(({ pattern }) => pattern))],
     ...(member === undefined ? topicLabels : memberLabels),
   })
@@ -81,7 +85,10 @@ export function createOffers(
   }
 }
 
-/** Nodes without a link to this one get no STATUS. They read it from the function by which they can ask. */
+/**
+ * Nodes without a link to this one get no STATUS. They read it from the function by which they can
+ * ask.
+ */
 function asDrained(offer: Offer<FunctionEntry>): Offer<FunctionEntry> {
   return offer.identity.name === REPORT_FUNCTION
     ? { ...offer, tags: [...offer.tags, DRAINED_LABEL] }

@@ -1,6 +1,6 @@
 /**
- * Routes to other clusters: those that neighbours announce (path-vector) and the keys by which they are believed, those of the map of links (link-state), and
- * the planner that chooses among them.
+ * Routes to other clusters: those that neighbours announce (path-vector) and the keys by which they
+ * are believed, those of the map of links (link-state), and the planner that chooses among them.
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import {
@@ -45,7 +45,9 @@ export interface RoutingDeps {
   isAlive(nodeId: string): boolean
 }
 
-/** The routes to a cluster with what was held against each, and what is done with a message for it. */
+/**
+ * The routes to a cluster with what was held against each, and what is done with a message for it.
+ */
 export interface RouteTrace extends RouteExplanation {
   readonly link_state_hint?: Pick<
     LinkStateStatus,
@@ -170,7 +172,10 @@ export class Routing {
     this.#linkState?.linksChanged()
   }
 
-  /** Takes up other settings while the node runs; those left out stay. Known routes stay until they expire. */
+  /**
+   * Takes up other settings while the node runs; those left out stay. Known routes stay until they
+   * expire.
+   */
   reconfigure(changes: RoutingSettings): void {
     const { fabricRouteKeyRegistry: keys, fabricRouteSigner: signer } = changes
     this.#neighbors.costs = changes.fabricRouteLinkCosts ?? this.#neighbors.costs
@@ -209,7 +214,10 @@ export class Routing {
     if (this.#isStarted) this.#linkState?.start()
   }
 
-  /** Takes up the route keys that earlier runs kept; undefined: there is no place where they would be. */
+  /**
+   * Takes up the route keys that earlier runs kept; undefined: there is no place where they would
+   * be.
+   */
   restore(): Promise<unknown> | undefined {
     return this.#deps.keyStore === null ? undefined : this.#trust.restore()
   }
@@ -226,7 +234,10 @@ export class Routing {
     this.#neighborGraph.monitor.start()
   }
 
-  /** @param inGoodOrder links are still open: if this is the last node of its cluster, the routes to it are taken back */
+  /**
+   * @param inGoodOrder links are still open: if this is the last node of its cluster, the routes to
+   *   it are taken back
+   */
   stop(inGoodOrder: boolean): void {
     const { catalog, nodeId } = this.#deps
     const { clusterId } = this.#settings
@@ -359,7 +370,10 @@ export class Routing {
           return linkState()
         },
         graph: this.#neighborGraph.paths,
-        /** A hub does not guess that a leaf knows more; towards its hubs a leaf has a step of its own. */
+        /**
+         * A hub does not guess that a leaf knows more; towards its hubs a leaf has a step of its
+         * own.
+         */
         *neighbors() {
           for (const neighbor of neighbors.connectedPeers())
             if (hubs?.isLeafLink(neighbor.nodeId) !== true) yield neighbor

@@ -1,6 +1,7 @@
 /**
- * What a node has from the moment its id is known: its part in the fabric, the way to functions, subscribers and queues of other nodes, and
- * sessions for those who connect. Made before anything listens, so that no message comes too early.
+ * What a node has from the moment its id is known: its part in the fabric, the way to functions,
+ * subscribers and queues of other nodes, and sessions for those who connect. Made before anything
+ * listens, so that no message comes too early.
  */
 import type { RoleHandler } from '../../fabric/index.ts'
 import { SharedBacklog } from '../../pubsub/index.ts'
@@ -129,7 +130,10 @@ export class RunningFabric {
     this.census = createFabricCensus(env, nodeId, fabric)
   }
 
-  /** Serves a connection that was accepted. @param port matters only to the processes of a machine */
+  /**
+   * Serves a connection that was accepted.
+   * @param port matters only to the processes of a machine
+   */
   accept(connection: Connection, port: ClientPort = 'shared'): void {
     const { executor, sessionRecords, sessions, settings } = this.host
     const session = new Session(connection, settings.clusterId, this.#sessionDeps)
@@ -152,7 +156,10 @@ export class RunningFabric {
     this.#stopFabric()
   }
 
-  /** A system may refuse to join. The constructor then throws, and nobody else could stop what it has begun. */
+  /**
+   * A system may refuse to join. The constructor then throws, and nobody else could stop what it
+   * has begun.
+   */
   #joinSystems(): JoinedSystems {
     try {
       return this.host.systems.join(this.#fabricHost())

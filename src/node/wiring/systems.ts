@@ -1,4 +1,6 @@
-/** The systems of a node: created from their definitions, and seen as one by the parts of the node. */
+/**
+ * The systems of a node: created from their definitions, and seen as one by the parts of the node.
+ */
 import { isThenable, withOwnMethods } from '../../base/index.ts'
 import type { Offers, RoleHandler } from '../../fabric/index.ts'
 import type { SystemView } from '../../http-api/index.ts'
@@ -107,7 +109,10 @@ export class Systems {
     this.tables = running.flatMap(tablesOf)
   }
 
-  /** The system that a definition has created. @throws InvalidOptionError for one this node does not have */
+  /**
+   * The system that a definition has created.
+   * @throws InvalidOptionError for one this node does not have
+   */
   of<Api, Snapshot>(definition: SystemDefinition<Api, Snapshot>): System<Api, Snapshot> {
     const system = this.#byDefinition.get(definition as SystemDefinition)
     if (system === undefined)
@@ -118,7 +123,10 @@ export class Systems {
     return system as System<Api, Snapshot>
   }
 
-  /** A function that is being registered, as the systems have it. @throws RegistrationError */
+  /**
+   * A function that is being registered, as the systems have it.
+   * @throws RegistrationError
+   */
   wrap(fn: RegisteredFunction, options: FunctionOptions): RegisteredFunction {
     return this.#running.reduce((wrapped, one) => wrappedBy(one, wrapped, options), fn)
   }
@@ -259,7 +267,10 @@ function allOf(works: readonly unknown[]): Promise<unknown> | undefined {
   return promises.length === 0 ? undefined : allSettled(promises)
 }
 
-/** Waits for all, also when one fails: a system that is still starting can not be stopped. @throws the first failure */
+/**
+ * Waits for all, also when one fails: a system that is still starting can not be stopped.
+ * @throws the first failure
+ */
 async function allSettled(works: readonly unknown[]): Promise<void> {
   const failed = (await Promise.allSettled(works)).find(({ status }) => status === 'rejected')
   if (failed !== undefined) throw (failed as PromiseRejectedResult).reason

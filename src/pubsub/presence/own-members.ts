@@ -1,4 +1,7 @@
-/** The members that subscribe at this node, and the nodes that follow them. presence-links.ts describes the protocol. */
+/**
+ * The members that subscribe at this node, and the nodes that follow them. presence-links.ts
+ * describes the protocol.
+ */
 import { blake2s } from '@noble/hashes/blake2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import { type Cancel, copiedText, type Env, presenceTopicProblem } from '../../base/index.ts'
@@ -14,7 +17,10 @@ export type MembersChanged = (
 
 /** A topic with members or followers. */
 interface Room {
-  /** By id. A client that reconnects before its old connection has ended here has two subscriptions as one member. */
+  /**
+   * By id. A client that reconnects before its old connection has ended here has two subscriptions
+   * as one member.
+   */
   readonly members: Map<string, { readonly member: MemberRecord; subscriptions: number }>
   /** The end of each follower's lease, monotonic ms. */
   readonly followers: Map<string, number>
@@ -27,7 +33,10 @@ const MEMBERS_PER_TOPIC_MAX = 2_000
 const CHARACTERS_MAX = 16 * 1024 * 1024
 /** What a member takes besides its data. */
 const MEMBER_CHARACTERS = 200
-/** Beyond it, a topic without members gets no followers. They learn of its first member when they ask again. */
+/**
+ * Beyond it, a topic without members gets no followers. They learn of its first member when they
+ * ask again.
+ */
 const ROOMS_MAX = 100_000
 const LEASE_MS = (LOST_ASKS_MAX + 1) * ASK_INTERVAL_MS
 const ID_BYTES = 12
@@ -64,7 +73,10 @@ export class OwnMembers implements SubscriptionObserver {
     return Array.from(this.#rooms.get(topic)?.members.values() ?? [], ({ member }) => member)
   }
 
-  /** Why a subscription can not join, as a sentence for its owner; undefined: it can, or it has no presence. */
+  /**
+   * Why a subscription can not join, as a sentence for its owner; undefined: it can, or it has no
+   * presence.
+   */
   problem(subscription: Subscription): string | undefined {
     if (subscription.member === undefined) return undefined
     const member = recordOf(subscription.member)
@@ -189,8 +201,9 @@ export class OwnMembers implements SubscriptionObserver {
 }
 
 /**
- * The id is a hash of the subscription's secret key, so every node derives the same one, and no watcher can take over the id of another
- * member. It covers name and data too: members with one id are equal.
+ * The id is a hash of the subscription's secret key, so every node derives the same one, and no
+ * watcher can take over the id of another member. It covers name and data too: members with one id
+ * are equal.
  */
 function recordOf({ data, identity, key }: NonNullable<Subscription['member']>): MemberRecord {
   const hash = blake2s(utf8ToBytes(JSON.stringify([key, identity, data])), { dkLen: ID_BYTES })

@@ -1,4 +1,7 @@
-/** The topics whose presence is watched at this node, and the nodes that it follows for them. presence-links.ts describes the protocol. */
+/**
+ * The topics whose presence is watched at this node, and the nodes that it follows for them.
+ * presence-links.ts describes the protocol.
+ */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { MemberRecord, PresencePayload } from '../../wire/index.ts'
 import { ASK_INTERVAL_MS, LOST_ASKS_MAX, type PresenceLinks } from './presence-links.ts'
@@ -24,7 +27,10 @@ interface Watch {
 
 /** The members of a node that answers later than this arrive as joins. */
 const FIRST_LIST_MS = 3_000
-/** When a partition heals, one side spreads that the nodes of the other have failed. They refute that within this time, and keep their members. */
+/**
+ * When a partition heals, one side spreads that the nodes of the other have failed. They refute
+ * that within this time, and keep their members.
+ */
 const REFUTATION_MS = 2_000
 const TOPICS_PER_ASK_MAX = 500
 /** Stands for this node among node ids. */
@@ -35,7 +41,10 @@ export class TopicWatches {
   readonly #links: PresenceLinks
   readonly #ownMembersOf: (topic: string) => readonly MemberRecord[]
   readonly #watches = new Map<string, Watch>()
-  /** Intervals since each followed node last sent something. Not a time, so that a pause of this process makes no member leave. */
+  /**
+   * Intervals since each followed node last sent something. Not a time, so that a pause of this
+   * process makes no member leave.
+   */
   readonly #silentIntervals = new Map<string, number>()
   /** Timers of the nodes that are gone, and whose members have not left yet. */
   readonly #verdicts = new Map<string, Cancel>()
@@ -58,7 +67,11 @@ export class TopicWatches {
     return this.#watches.size === 0
   }
 
-  /** The watcher gets the list once the other nodes have answered, and never before this call returns. @returns ends the watch */
+  /**
+   * The watcher gets the list once the other nodes have answered, and never before this call
+   * returns.
+   * @returns ends the watch
+   */
   watch(topic: string, watcher: Watcher): Cancel {
     const watch = this.#watches.get(topic) ?? this.#begin(topic)
     const cancel = this.#timers.after(FIRST_LIST_MS, () => this.#admit(watch, watcher))
@@ -110,7 +123,10 @@ export class TopicWatches {
     }
   }
 
-  /** A link to a node, or its state, has changed. Unless it is gone, it may be a new process, or have missed a question. */
+  /**
+   * A link to a node, or its state, has changed. Unless it is gone, it may be a new process, or
+   * have missed a question.
+   */
   review(node: string): void {
     if (!this.#links.isGone(node)) {
       this.#verdicts.get(node)?.()

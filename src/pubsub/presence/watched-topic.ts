@@ -22,11 +22,17 @@ export class WatchedTopic {
   /** Those that have got the list. */
   readonly watchers = new Set<Watcher>()
   readonly #counts: MemberCounts
-  /** By id. A cluster client that moves is at two nodes for some seconds, and neither joins nor leaves by that. */
+  /**
+   * By id. A cluster client that moves is at two nodes for some seconds, and neither joins nor
+   * leaves by that.
+   */
   readonly #members = new Map<string, { readonly member: MemberRecord; nodes: number }>()
   /** Ids of members, by their node. */
   readonly #idsAt = new Map<string, Set<string>>()
-  /** A delivery may end a slow connection, whose members then leave. That report waits here until all watchers have the earlier one. */
+  /**
+   * A delivery may end a slow connection, whose members then leave. That report waits here until
+   * all watchers have the earlier one.
+   */
   readonly #reports: MemberReport[] = []
 
   constructor(counts: MemberCounts) {

@@ -1,9 +1,9 @@
 /**
- * Runs requests and answers them. A single command runs at once; several run in levels, by their references, and the results of the last level are
- * the answer.
+ * Runs requests and answers them. A single command runs at once; several run in levels, by their
+ * references, and the results of the last level are the answer.
  *
- * A request whose functions are synchronous costs no promise and no timer. All others share one timer for their deadlines. The answer is passed to
- * `respond` exactly once, whatever happens.
+ * A request whose functions are synchronous costs no promise and no timer. All others share one
+ * timer for their deadlines. The answer is passed to `respond` exactly once, whatever happens.
  */
 import { DeadlineQueue, LinkedList, type Tracer, type TraceSpan } from '../../base/index.ts'
 import {
@@ -174,7 +174,10 @@ export class Executor {
     return [...this.#host.running.values()].map(({ request }) => request)
   }
 
-  /** Functions that run or wait here, in the order in which their requests began. @param max requests that are looked at */
+  /**
+   * Functions that run or wait here, in the order in which their requests began.
+   * @param max requests that are looked at
+   */
   openCalls(max: number): readonly OpenCall[] {
     return this.#host.running.values(max).flatMap((run) => run.openCalls())
   }
@@ -241,7 +244,10 @@ export class Executor {
   }
 }
 
-/** How long a caller that met a full queue should wait, seconds: about the time a few typical calls need. */
+/**
+ * How long a caller that met a full queue should wait, seconds: about the time a few typical calls
+ * need.
+ */
 const RETRY_AFTER_SECONDS = 0.1
 
 function overloaded(why: string, retryAfterSeconds: number): RpcErrorObject {

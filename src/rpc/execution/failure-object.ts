@@ -10,8 +10,8 @@ import {
 } from '../../wire/index.ts'
 
 /**
- * An {@link RpcError}, or anything thrown with a numeric `code` and a `message`, is answered as it is. Everything else becomes "execution failed"
- * with one line of details.
+ * An {@link RpcError}, or anything thrown with a numeric `code` and a `message`, is answered as it
+ * is. Everything else becomes "execution failed" with one line of details.
  */
 export function failureObject(error: unknown, withStack: boolean): RpcErrorObject {
   const line = errorLine(error)
@@ -43,7 +43,10 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
   }
 }
 
-/** A function may throw what a stopping node answered it. Unchanged, it would mean that the function has not run, and clients would repeat the call. */
+/**
+ * A function may throw what a stopping node answered it. Unchanged, it would mean that the function
+ * has not run, and clients would repeat the call.
+ */
 function ofAnother(details: unknown): unknown {
   return typeof details === 'string' && details.startsWith(NODE_STOPPING)
     ? `another node refused a call: ${details}`

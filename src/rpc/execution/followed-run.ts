@@ -1,8 +1,10 @@
 /**
- * Requests whose commands wait for more than each other, or whose caller hears of them before they end.
+ * Requests whose commands wait for more than each other, or whose caller hears of them before they
+ * end.
  *
- * A command starts as soon as it has what it refers to and what its caller says it waits for. So no command waits for what another one needs. The answer
- * has the same results as that of any other request: those of the last level.
+ * A command starts as soon as it has what it refers to and what its caller says it waits for. So no
+ * command waits for what another one needs. The answer has the same results as that of any other
+ * request: those of the last level.
  */
 import { isThenable } from '../../base/index.ts'
 import {

@@ -1,4 +1,7 @@
-/** What a request can have besides commands: things that they wait for, and somebody who hears of it before it ends. */
+/**
+ * What a request can have besides commands: things that they wait for, and somebody who hears of it
+ * before it ends.
+ */
 import type { Reporters } from './run.ts'
 
 export interface Following extends Reporters {
@@ -21,7 +24,10 @@ export interface Wait {
   begin(): Promise<unknown>
   /** What there was instead, so far. */
   seen(): string
-  /** Called once when the request ends, if the wait has begun. An answer waits for it. @param isUsed what came was used, and the request succeeds */
+  /**
+   * Called once when the request ends, if the wait has begun. An answer waits for it.
+   * @param isUsed what came was used, and the request succeeds
+   */
   end(isUsed: boolean): Promise<unknown> | undefined
 }
 

@@ -1,4 +1,7 @@
-/** The results of the commands of one request: what references to them are replaced by, and how much they may come to. */
+/**
+ * The results of the commands of one request: what references to them are replaced by, and how much
+ * they may come to.
+ */
 import { type Command, encodeJson, parseJson, RpcError, remoteFailure } from '../../wire/index.ts'
 import {
   carriedWhole,
@@ -48,7 +51,11 @@ export class GraphResults {
     }
   }
 
-  /** @param raises whether a failure on another node fails the request; else it is a result. @returns its text. @throws RpcError, RangeError */
+  /**
+   * @param raises whether a failure on another node fails the request; else it is a result.
+   * @returns its text.
+   * @throws RpcError, RangeError
+   */
   keep(name: string, value: unknown, raises: boolean): string {
     const text = encodeJson(value)
     if (raises && text.includes('"error"')) {
@@ -60,7 +67,9 @@ export class GraphResults {
     return text
   }
 
-  /** References multiply: without this limit, a few short commands could build results without end. */
+  /**
+   * References multiply: without this limit, a few short commands could build results without end.
+   */
   spend(characters: number): void {
     this.spent += characters
     if (this.spent <= this.#charactersMax) return

@@ -1,4 +1,7 @@
-/** Requests of several commands: resolves references, orders the commands into levels, and runs the commands of a level side by side. */
+/**
+ * Requests of several commands: resolves references, orders the commands into levels, and runs the
+ * commands of a level side by side.
+ */
 import { isThenable, type TraceSpan } from '../../base/index.ts'
 import {
   type Command,
@@ -14,7 +17,10 @@ import { GraphResults } from './graph-results.ts'
 import { commandsByName, levelsOf, referencesOf, referredCommands } from './references.ts'
 import { isTracked, localFunction, type OpenCall, Run } from './run.ts'
 
-/** Characters of results and references that one request may process before other requests get a turn: a few milliseconds of work. */
+/**
+ * Characters of results and references that one request may process before other requests get a
+ * turn: a few milliseconds of work.
+ */
 const TURN_CHARACTERS_MAX = 1024 * 1024
 
 /** Requests whose commands refer to each other, or are observed while they run. */

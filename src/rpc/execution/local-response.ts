@@ -3,7 +3,8 @@ import { answeredError, parseJson, type RpcErrorObject, remoteFailure } from '..
 
 /**
  * The result of a command.
- * @param raises whether a function that failed on another node throws; else its failure is the result
+ * @param raises whether a function that failed on another node throws; else its failure is the
+ *   result
  * @throws RpcError as a client would get it
  */
 export function resultIn(answer: string, command: string, raises = true): unknown {

@@ -1,25 +1,36 @@
 /**
  * Hooks around every call, for the user's own logging, authorisation and metrics.
  *
- * `before` hooks run in registration order and refuse a call by throwing. `after` and `error` hooks run in reverse order; they see the outcome and
- * can not change it. If one of them fails, this is reported and the call does not fail. A call that is aborted while its authorisation or a
- * `before` hook is awaited does not run.
+ * `before` hooks run in registration order and refuse a call by throwing. `after` and `error` hooks
+ * run in reverse order; they see the outcome and can not change it. If one of them fails, this is
+ * reported and the call does not fail. A call that is aborted while its authorisation or a `before`
+ * hook is awaited does not run.
  */
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { Call } from '../call.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 
 export interface CallMiddleware {
-  /** A hook that throws refuses the call: an `RpcError` is answered as it is, anything else as "execution failed". */
+  /**
+   * A hook that throws refuses the call: an `RpcError` is answered as it is, anything else as
+   * "execution failed".
+   */
   before?(call: Call, args: readonly unknown[]): void | Promise<void>
-  /** This hook and the next two may be async. They are not awaited, and their results are ignored. */
+  /**
+   * This hook and the next two may be async. They are not awaited, and their results are ignored.
+   */
   after?(call: Call, outcome: { readonly result: unknown; readonly durationMs: number }): unknown
   error?(call: Call, outcome: { readonly error: unknown; readonly durationMs: number }): unknown
-  /** Called when one of the two above throws or rejects. If this one fails, its error is dropped. */
+  /**
+   * Called when one of the two above throws or rejects. If this one fails, its error is dropped.
+   */
   failed?(error: unknown): unknown
 }
 
-/** @throws RpcError 403 when the function's own authorisation refuses; the reason of the call's signal when it aborted before the function ran */
+/**
+ * @throws RpcError 403 when the function's own authorisation refuses; the reason of the call's
+ *   signal when it aborted before the function ran
+ */
 export async function runHooked(
   middleware: readonly CallMiddleware[],
   fn: RegisteredFunction,

@@ -1,7 +1,8 @@
 /**
  * Partial results on their way to one caller, in order, and never more than it has room for.
  *
- * The first of a burst leaves at once. Those that follow within the same turn of the timers leave together.
+ * The first of a burst leaves at once. Those that follow within the same turn of the timers leave
+ * together.
  */
 import type { Cancel, Timers } from '../../base/index.ts'
 import { encodeJson } from '../../wire/index.ts'
@@ -27,7 +28,11 @@ export interface PartialResultSenderOptions {
   readonly window: number
   /** Longest part, characters of JSON. */
   readonly charactersMax: number
-  /** @param parts JSON texts. @param progress the latest, if it is news. @param isLast the function has ended */
+  /**
+   * @param parts JSON texts.
+   * @param progress the latest, if it is news.
+   * @param isLast the function has ended
+   */
   send(parts: readonly string[], progress: Progress | undefined, isLast: boolean): void
 }
 

@@ -1,8 +1,10 @@
 /**
- * The dependency graph of a request: which commands refer to which, in which levels they run, and how results replace references.
+ * The dependency graph of a request: which commands refer to which, in which levels they run, and
+ * how results replace references.
  *
- * A reference is a string anywhere in `args` or `kwargs` (array elements, object values, never keys) that equals another command's name, or begins
- * with it and a dot. If several names fit, the longest counts: names may contain dots. A command's own name is an ordinary string.
+ * A reference is a string anywhere in `args` or `kwargs` (array elements, object values, never
+ * keys) that equals another command's name, or begins with it and a dot. If several names fit, the
+ * longest counts: names may contain dots. A command's own name is an ordinary string.
  */
 import {
   type Command,
@@ -52,7 +54,8 @@ export function referredCommands(names: Iterable<string>): ReferredCommand {
 }
 
 /**
- * Levels in running order: each command sits one above the highest of those it refers to (Kahn's algorithm, a level at a time).
+ * Levels in running order: each command sits one above the highest of those it refers to (Kahn's
+ * algorithm, a level at a time).
  * @throws CycleError naming the commands of one cycle
  */
 export function levelsOf(
@@ -117,7 +120,10 @@ function collectReferences(value: unknown, referredBy: ReferredCommand, into: Se
   }
 }
 
-/** Follows references from any command that is left over. Each leads to another one, so the walk must close a circle. */
+/**
+ * Follows references from any command that is left over. Each leads to another one, so the walk
+ * must close a circle.
+ */
 function cycleIn(waitsFor: ReadonlyMap<string, ReadonlySet<string>>): string[] {
   const path: string[] = []
   let at = waitsFor.keys().next().value as string
@@ -129,8 +135,8 @@ function cycleIn(waitsFor: ReadonlyMap<string, ReadonlySet<string>>): string[] {
 }
 
 /**
- * The value with every reference replaced by the result it names. Results are JSON text: each consumer gets a value of its own, and lexemes
- * survive.
+ * The value with every reference replaced by the result it names. Results are JSON text: each
+ * consumer gets a value of its own, and lexemes survive.
  */
 export function substitute(value: unknown, resolve: Resolve): unknown {
   if (typeof value === 'string') {
@@ -147,7 +153,9 @@ export function substitute(value: unknown, resolve: Resolve): unknown {
   return value
 }
 
-/** JSON text of the result that a string refers to, or undefined when the string is just a string. */
+/**
+ * JSON text of the result that a string refers to, or undefined when the string is just a string.
+ */
 export type Resolve = (text: string) => string | undefined
 
 export interface ResolverDeps {
@@ -160,7 +168,10 @@ export interface ResolverDeps {
   readonly spend: (characters: number) => void
 }
 
-/** Resolves the references of one request. Each result whose members are used is parsed once, however many references do so. */
+/**
+ * Resolves the references of one request. Each result whose members are used is parsed once,
+ * however many references do so.
+ */
 export function createResolver({ referredBy, results, spend, unresolved }: ResolverDeps): Resolve {
   const membersOf = new Map<string, ReadonlyMap<string, number>>()
 
@@ -203,7 +214,10 @@ function valueFrom(text: string): unknown {
     : (JSON.parse(text) as unknown)
 }
 
-/** Turns a value that contains carried text (after substitution into an array, say) into one carried value. */
+/**
+ * Turns a value that contains carried text (after substitution into an array, say) into one carried
+ * value.
+ */
 export function carriedWhole(value: unknown): unknown {
   return typeof value === 'object' &&
     value !== null &&

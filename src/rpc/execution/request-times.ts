@@ -1,11 +1,15 @@
 /**
- * When requests begin and end. Reading the clock is a large part of what measuring costs, so one reading serves two successive requests within a
- * turn of the event loop: the second one was waiting for the first, and begins when that one ends.
+ * When requests begin and end. Reading the clock is a large part of what measuring costs, so one
+ * reading serves two successive requests within a turn of the event loop: the second one was
+ * waiting for the first, and begins when that one ends.
  */
 import type { Clock } from '../../base/index.ts'
 
 export interface RequestTimes {
-  /** Monotonic milliseconds. @param isOfConnection false for a call made in-process, which waited for no other */
+  /**
+   * Monotonic milliseconds.
+   * @param isOfConnection false for a call made in-process, which waited for no other
+   */
   begin(isOfConnection: boolean): number
   end(): number
 }

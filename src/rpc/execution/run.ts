@@ -1,4 +1,7 @@
-/** A request from its first command to its one answer. Its two kinds are in single-run.ts and graph-run.ts. */
+/**
+ * A request from its first command to its one answer. Its two kinds are in single-run.ts and
+ * graph-run.ts.
+ */
 import {
   type DeadlineHandle,
   type DeadlineQueue,
@@ -42,11 +45,20 @@ export interface RequestSource {
   readonly inFlight: LinkedList<object>
 }
 
-/** Receives the times of requests. Commands that run for other nodes are not reported: they count where they were requested. */
+/**
+ * Receives the times of requests. Commands that run for other nodes are not reported: they count
+ * where they were requested.
+ */
 export interface RequestObserver {
-  /** One level of the graph has finished. @param durationMs of the level */
+  /**
+   * One level of the graph has finished.
+   * @param durationMs of the level
+   */
   level(request: RpcRequest, index: number, level: readonly Command[], durationMs: number): void
-  /** The request was answered, or its caller is gone. @param error its failure; undefined for a result */
+  /**
+   * The request was answered, or its caller is gone.
+   * @param error its failure; undefined for a result
+   */
   ended(
     request: RpcRequest,
     durationMs: number,
@@ -56,7 +68,10 @@ export interface RequestObserver {
   ): void
 }
 
-/** What `ended` gets when a function failed on another node. That node notes the call: it knows more. */
+/**
+ * What `ended` gets when a function failed on another node. That node notes the call: it knows
+ * more.
+ */
 export class FailedElsewhere extends RpcError {}
 
 export interface RunDeps {
@@ -73,9 +88,15 @@ export interface RunDeps {
     caller: Caller,
   ) => void
   readonly observer?: RequestObserver | undefined
-  /** Called for each function of this node that still runs when its request times out. @param seconds of the time limit, as text */
+  /**
+   * Called for each function of this node that still runs when its request times out.
+   * @param seconds of the time limit, as text
+   */
   readonly expired?: (fun: string, seconds: string) => void
-  /** Called when a function of this node threw, or its promise was rejected, while somebody waited for it. */
+  /**
+   * Called when a function of this node threw, or its promise was rejected, while somebody waited
+   * for it.
+   */
   readonly threw?: ((fn: RegisteredFunction, caller: Caller, error: unknown) => void) | undefined
   readonly remoteCommands?: RemoteCommandObserver | undefined
 }
@@ -180,8 +201,9 @@ export abstract class Run {
   abstract start(): void
 
   /**
-   * Fails, unless a function was missing that a linked node may have announced a moment ago. Then the run starts once more, after this node has
-   * caught up with the linked ones. Nothing has run yet.
+   * Fails, unless a function was missing that a linked node may have announced a moment ago. Then
+   * the run starts once more, after this node has caught up with the linked ones. Nothing has run
+   * yet.
    */
   protected failToStart(error: unknown): void {
     const { deps, targets } = this.host
@@ -198,7 +220,10 @@ export abstract class Run {
     })
   }
 
-  /** The request continues after this turn: from now on it has a deadline and counts for its connection. */
+  /**
+   * The request continues after this turn: from now on it has a deadline and counts for its
+   * connection.
+   */
   protected wait(): void {
     if (this.#deadline !== undefined) return
     this.#inFlight = this.source.inFlight.add(this)
@@ -238,7 +263,10 @@ export abstract class Run {
     return call
   }
 
-  /** The span of a command in a traced request. Undefined: the request has no other command, and the command shares its span. */
+  /**
+   * The span of a command in a traced request. Undefined: the request has no other command, and the
+   * command shares its span.
+   */
   protected commandSpan(_cmd: Command, _request: TraceSpan): TraceSpan | undefined {
     return undefined
   }
@@ -266,7 +294,10 @@ export abstract class Run {
     }
   }
 
-  /** The promise of a function was rejected. @param fn undefined: it ran elsewhere */
+  /**
+   * The promise of a function was rejected.
+   * @param fn undefined: it ran elsewhere
+   */
   protected rejected(fn: RegisteredFunction | undefined, error: unknown): void {
     if (!this.answered && fn !== undefined) {
       fn.ended++
@@ -360,7 +391,10 @@ export abstract class Run {
     this.#observer.ended(this.request, ranMs, nowMs, error, this.source.caller)
   }
 
-  /** How long something else than functions was waited for, which says nothing about how fast they are. */
+  /**
+   * How long something else than functions was waited for, which says nothing about how fast they
+   * are.
+   */
   protected get waitedMs(): number {
     return 0
   }

@@ -12,7 +12,10 @@ import {
 import type { RemoteOutcome } from '../forwarding/command-targets.ts'
 import { type RequestSource, Run, type RunHost } from './run.ts'
 
-/** A command that is aborted after this share of its time was too slow: messages take their time both ways. */
+/**
+ * A command that is aborted after this share of its time was too slow: messages take their time
+ * both ways.
+ */
 const EXPIRED_SHARE = 0.95
 /** A command that takes longer may have kept all others waiting. */
 const LONG_MS = 1_000

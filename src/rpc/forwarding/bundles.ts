@@ -1,6 +1,7 @@
 /**
- * Bundles of calls between nodes of a cluster. A node on the way passes a bundle on whole. It is taken apart where it arrives, or where the next
- * link accepts no bundles. Answers to requests that came together are collected and return together.
+ * Bundles of calls between nodes of a cluster. A node on the way passes a bundle on whole. It is
+ * taken apart where it arrives, or where the next link accepts no bundles. Answers to requests that
+ * came together are collected and return together.
  */
 import type { Env, Tracer } from '../../base/index.ts'
 import { nextHeaders } from '../../fabric/index.ts'
@@ -231,7 +232,8 @@ export class Bundles {
   }
 
   /**
-   * False when the next link accepts no bundles: then each call is sent alone, and fails alone if it must.
+   * False when the next link accepts no bundles: then each call is sent alone, and fails alone if
+   * it must.
    * @param contextAfter of a traced call, after this hop
    */
   #passOn(

@@ -5,7 +5,10 @@ import { CallerNames, type CallerTrust, callerMemberIn, withCallerMember } from 
 import { ownCaller } from './internal-calls.ts'
 import { knownIdentity, unprovedCluster } from './remote-caller.ts'
 
-/** `near` and `far` have proved to be nodes, of this cluster and of another; `old` and `odd` have not. */
+/**
+ * `near` and `far` have proved to be nodes, of this cluster and of another; `old` and `odd` have
+ * not.
+ */
 const trust: CallerTrust = {
   asksForCredentials: true,
   namesCallers: true,

@@ -1,12 +1,13 @@
 /**
- * Who makes a call, in the metadata of calls between nodes. Nodes of older releases pass the metadata on unread.
+ * Who makes a call, in the metadata of calls between nodes. Nodes of older releases pass the
+ * metadata on unread.
  *
  *     "caller":["pages"]           a client of the sender's cluster, by the name of its credential
  *     "caller":["pages","emea"]    a client of another cluster
  *     "caller":[]                  the program of a node
  *
- * A node believes this from neighbours that have proved to be nodes and do the same themselves. What others say is taken out, so that no hop lends it its
- * own good name.
+ * A node believes this from neighbours that have proved to be nodes and do the same themselves.
+ * What others say is taken out, so that no hop lends it its own good name.
  */
 import { copiedText } from '../../base/index.ts'
 import { type FabricHeaders, quoted, RawJson, withMembers } from '../../wire/index.ts'
@@ -34,7 +35,10 @@ interface Named {
 
 const PROGRAM: Named = { name: null }
 const NAME_CHARACTERS_MAX = 256
-/** As this release prints it. A name further inside, such as in the reports of a trace, is not meant. */
+/**
+ * As this release prints it. A name further inside, such as in the reports of a trace, is not
+ * meant.
+ */
 const PRINTED = /^\{(?:"deadline_ms":\d+,)?"caller":\["([^"\\]{1,256})"\]/
 
 export class CallerNames {
@@ -47,7 +51,10 @@ export class CallerNames {
     this.#trust = trust
   }
 
-  /** The member that names a caller to other nodes, with a comma before it; empty: nobody may ask, or nobody knows. */
+  /**
+   * The member that names a caller to other nodes, with a comma before it; empty: nobody may ask,
+   * or nobody knows.
+   */
   memberFor(caller: Caller): string {
     if (this.#trust?.namesCallers !== true) return ''
     if (caller instanceof RemoteCaller) {
@@ -58,7 +65,10 @@ export class CallerNames {
     return name !== null || this.#isProgram(caller) ? memberOf({ name }) : ''
   }
 
-  /** Whether a caller without a name is the program of this node, or that of another one, whose calls come by the id of a node. */
+  /**
+   * Whether a caller without a name is the program of this node, or that of another one, whose
+   * calls come by the id of a node.
+   */
   #isProgram({ connectionId, remote }: Caller): boolean {
     return (
       connectionId === '' || (this.#trust?.asksForCredentials === true && connectionId === remote)
@@ -86,7 +96,8 @@ export class CallerNames {
 
   /**
    * @param headers as {@link believed} returns them
-   * @param isForNodes only nodes call the function. Those of older releases do not say that they do it for themselves
+   * @param isForNodes only nodes call the function. Those of older releases do not say that they do
+   *   it for themselves
    */
   callerOf(
     from: string,
@@ -119,7 +130,10 @@ export class CallerNames {
   }
 }
 
-/** The member in the metadata of calls that travel together, as {@link CallerNames.memberFor} prints it. */
+/**
+ * The member in the metadata of calls that travel together, as {@link CallerNames.memberFor} prints
+ * it.
+ */
 export function callerMemberIn(metadata: RawJson): string {
   const named = namedIn(metadata)
   return named === undefined ? '' : memberOf(named)

@@ -1,4 +1,7 @@
-/** Which function runs a command: one of this node, or one of another node. If there is none, the error explains why. */
+/**
+ * Which function runs a command: one of this node, or one of another node. If there is none, the
+ * error explains why.
+ */
 
 import type { Command, RawJson } from '../../wire/index.ts'
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
@@ -13,18 +16,26 @@ export interface RemoteFunction {
   readonly name: string
   readonly versionText: string
   readonly clusterId: string
-  /** Resolves with the result, or with an error object as a value: failures of other nodes' functions are values. */
+  /**
+   * Resolves with the result, or with an error object as a value: failures of other nodes'
+   * functions are values.
+   */
   call(
     cmd: Command,
     args: readonly unknown[],
     kwargs: Readonly<Record<string, unknown>>,
     call: RunningCall,
   ): Promise<unknown>
-  /** The same without a promise, for a command with its own arguments. `outcome` may be called before this returns. */
+  /**
+   * The same without a promise, for a command with its own arguments. `outcome` may be called
+   * before this returns.
+   */
   start?(cmd: Command, call: RunningCall, outcome: RemoteOutcome): void
 }
 
-/** Settles a call to another node. Unlike with a promise, the caller continues within these methods. */
+/**
+ * Settles a call to another node. Unlike with a promise, the caller continues within these methods.
+ */
 export interface RemoteOutcome {
   resolve(value: RawJson): void
   reject(error: Error): void
@@ -38,14 +49,18 @@ export type Placement =
 
 /** The functions of the other nodes. */
 export interface RemoteFunctions {
-  /** @param local the function of this node that qualifies, if any. @param caller gets the explanation if nothing qualifies */
+  /**
+   * @param local the function of this node that qualifies, if any.
+   * @param caller gets the explanation if nothing qualifies
+   */
   place(selector: Selector, local: RegisteredFunction | undefined, caller: Caller): Placement
 }
 
 /** The same, with what an executor does when no function fits a command. */
 export interface RemotePlacement extends RemoteFunctions {
   /**
-   * Resolves when this node knows what the linked ones have announced, so that a missing function may have been found. Undefined: no node is linked.
+   * Resolves when this node knows what the linked ones have announced, so that a missing function
+   * may have been found. Undefined: no node is linked.
    */
   lookAgain?(): Promise<void> | undefined
   /** Called when a command fails because no node has a function for it. */
@@ -75,7 +90,10 @@ export function createCommandTargets(
 ) {
   const missing = new WeakMap<object, MissingFunction>()
   return {
-    /** @throws RpcError 403 by the rights of the caller; command not found, with its explanation; Error for a malformed constraint */
+    /**
+     * @throws RpcError 403 by the rights of the caller; command not found, with its explanation;
+     *   Error for a malformed constraint
+     */
     find(cmd: Command, caller: Caller): RegisteredFunction | RemoteFunction {
       rights?.demandCall(caller, cmd.fun)
       const selector = selectorOf(cmd)

@@ -1,4 +1,6 @@
-/** The messages of calls between nodes: how they are read on their way, and how they are written. */
+/**
+ * The messages of calls between nodes: how they are read on their way, and how they are written.
+ */
 import { describeThrown, type TraceSpan } from '../../base/index.ts'
 import { type HeaderPlace, originHeaders } from '../../fabric/index.ts'
 import {
@@ -58,7 +60,9 @@ export type ResponseGlance = Pick<
   'kind' | 'request_id' | 'reply_to' | 'routing_path'
 >
 type CancelGlance = Pick<FabricRpcCancel, 'kind' | 'request_id' | 'target_node'>
-/** The payload of a call: all of it if it has the usual layout, else the members that a hop needs. */
+/**
+ * The payload of a call: all of it if it has the usual layout, else the members that a hop needs.
+ */
 export type Glance = RequestGlance | ResponseGlance | CancelGlance
 
 /** The text a message came as, if it came as text. */
@@ -107,7 +111,10 @@ function glanceAtMembers(scan: PayloadScan): Glance | undefined {
   }
 }
 
-/** Reads all of a request of which a hop has read a part; undefined when it is invalid. @param now Unix seconds */
+/**
+ * Reads all of a request of which a hop has read a part; undefined when it is invalid.
+ * @param now Unix seconds
+ */
 export function wholeRequest(
   glance: RequestGlance,
   message: FabricMessage,
@@ -119,7 +126,9 @@ export function wholeRequest(
 }
 
 /**
- * Reads all of an answer of which a hop has read a part, and checks that its result or error is JSON; undefined when it is invalid. @param now Unix
+ * Reads all of an answer of which a hop has read a part, and checks that its result or error is
+ * JSON; undefined when it is invalid.
+ * @param now Unix
  * seconds
  */
 export function wholeResponse(
@@ -182,7 +191,10 @@ export function crossing(
   )
 }
 
-/** Headers of the message that follows a piece of work: the request to the next hop, or the answer. Ends the span of the work. */
+/**
+ * Headers of the message that follows a piece of work: the request to the next hop, or the answer.
+ * Ends the span of the work.
+ */
 export function endedHeaders(headers: FabricHeaders, span: TraceSpan): FabricHeaders {
   span.end()
   return { ...headers, metadata: withTraceContext(headers.metadata, span.context) }
@@ -197,7 +209,9 @@ export function failure(error: RawJson): Outcome {
   return { success: false, result: NULL, error }
 }
 
-/** The message with other headers. If it came as text, its payload is copied and not printed anew. */
+/**
+ * The message with other headers. If it came as text, its payload is copied and not printed anew.
+ */
 export function passedOn(
   message: FabricMessage,
   headers: FabricHeaders,
@@ -216,7 +230,9 @@ export function passedOn(
 /**
  * The message of a request that is sent in a frame of its own.
  * @param headers their metadata must keep the trace context
- * @param deadlineMs the sender still waits; @param now Unix seconds; @param more members of the metadata, each with a comma before it
+ * @param deadlineMs the sender still waits
+ * @param now Unix seconds
+ * @param more members of the metadata, each with a comma before it
  */
 export function messageOf(
   request: FabricRpcRequest,
@@ -242,7 +258,10 @@ export function messageOf(
   }
 }
 
-/** The message of an answer. @param now Unix seconds */
+/**
+ * The message of an answer.
+ * @param now Unix seconds
+ */
 export function answerMessage(
   payload: RawJson,
   requestId: string,
@@ -275,7 +294,10 @@ export interface BundledAnswer {
   readonly headers: FabricHeaders
 }
 
-/** Answers that go back together. @param headers the requests came with */
+/**
+ * Answers that go back together.
+ * @param headers the requests came with
+ */
 export function responseBundle(
   place: HeaderPlace,
   headers: FabricHeaders,
@@ -311,7 +333,10 @@ export function errorValue(value: Readonly<Record<string, unknown>>): RawJson {
   return new RawJson(encodeJson(value))
 }
 
-/** The protocol's error value for a function that failed, with the further details that this implementation knows. */
+/**
+ * The protocol's error value for a function that failed, with the further details that this
+ * implementation knows.
+ */
 export function failureOf(
   command: string,
   error: unknown,

@@ -33,17 +33,28 @@ export interface ForwarderLinks {
 export interface CallRoutes {
   /** False: the operator has disabled sending and passing on to other nodes. */
   readonly isRoutingEnabled: boolean
-  /** A neighbour that may have a link to the node, and is not in `visited`; undefined: there is none. */
+  /**
+   * A neighbour that may have a link to the node, and is not in `visited`; undefined: there is
+   * none.
+   */
   nextHop(nodeId: string, visited: readonly string[]): string | undefined
-  /** A neighbour to use at once, because dialing the node failed just now; undefined: dial the node. */
+  /**
+   * A neighbour to use at once, because dialing the node failed just now; undefined: dial the node.
+   */
   detour(nodeId: string): string | undefined
   /** The next step of a message for another cluster. */
   plan(request: PlanRequest): Plan
-  /** Makes a link for a call or an answer, unless there is another way and dialing the node failed lately. */
+  /**
+   * Makes a link for a call or an answer, unless there is another way and dialing the node failed
+   * lately.
+   */
   connect(nodeId: string, context: 'rpc_remote_execute' | 'rpc_response_reply_to'): Promise<boolean>
   /** Makes a link, however long that takes. */
   dial(nodeId: string): Promise<boolean>
-  /** Whether a node is a hub, which looks for the function itself, in any cluster unless the caller names one. Absent: none is. */
+  /**
+   * Whether a node is a hub, which looks for the function itself, in any cluster unless the caller
+   * names one. Absent: none is.
+   */
   isHub?(nodeId: string): boolean
 }
 
@@ -106,7 +117,10 @@ export class ForwarderCounts {
   late_answers = 0
 }
 
-/** The neighbour that brings a message closer to a node: the node itself if it is linked. Undefined: there is none, or this node is meant. */
+/**
+ * The neighbour that brings a message closer to a node: the node itself if it is linked. Undefined:
+ * there is none, or this node is meant.
+ */
 export function hopTo(
   { links, place, routes }: ForwarderParts,
   target: string,

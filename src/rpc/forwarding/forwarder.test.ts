@@ -63,7 +63,10 @@ let others: FunctionEntry[]
 let forwarders: Map<string, Forwarder>
 const env = createVirtualEnv({ seed: 1 })
 
-/** A chain: each node has links to its neighbours only, and what is sent arrives as its text when the turn is over. */
+/**
+ * A chain: each node has links to its neighbours only, and what is sent arrives as its text when
+ * the turn is over.
+ */
 function forwarder(nodeId: string, fabric: ReadonlyMap<string, Forwarder>): Forwarder {
   const at = nodes.indexOf(nodeId)
   const neighbours = [nodes[at - 1], nodes[at + 1]].filter((node) => node !== undefined)

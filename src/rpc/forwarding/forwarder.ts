@@ -1,12 +1,15 @@
 /**
- * Calls between nodes: sends a command to the node that runs it, runs the commands of other nodes, and passes on those for third nodes.
+ * Calls between nodes: sends a command to the node that runs it, runs the commands of other nodes,
+ * and passes on those for third nodes.
  *
- * A call is executed at most once. It is sent to another node only when it can not have been executed: it was never sent, or the answer says that
- * the node has no such function. When its link breaks, or its node is found dead, the caller's error says that the outcome is unknown. An answer
- * returns along the path of the request, which is recorded in its payload; a hop on the way changes headers only.
+ * A call is executed at most once. It is sent to another node only when it can not have been
+ * executed: it was never sent, or the answer says that the node has no such function. When its link
+ * breaks, or its node is found dead, the caller's error says that the outcome is unknown. An answer
+ * returns along the path of the request, which is recorded in its payload; a hop on the way changes
+ * headers only.
  *
- * The parts: outgoing-calls.ts has the calls that begin here, incoming-requests.ts those that run here, replies.ts the answers, bundles.ts what travels
- * together.
+ * The parts: outgoing-calls.ts has the calls that begin here, incoming-requests.ts those that run
+ * here, replies.ts the answers, bundles.ts what travels together.
  */
 import type { Env, LogScope, Tracer } from '../../base/index.ts'
 import { type HeaderRefusal, nextHeaders, type Plan } from '../../fabric/index.ts'
@@ -88,12 +91,18 @@ export class Forwarder {
     })
   }
 
-  /** A function on another node. @param isOnly no other node can replace it */
+  /**
+   * A function on another node.
+   * @param isOnly no other node can replace it
+   */
   functionAt(target: FunctionEntry, isOnly = false): RemoteFunction {
     return new RemoteEndpoint(this.#outgoing, target, isOnly)
   }
 
-  /** A fabric message of type `rpc`. @param scan of the text it came as; undefined when it came as an object */
+  /**
+   * A fabric message of type `rpc`.
+   * @param scan of the text it came as; undefined when it came as an object
+   */
   receive(from: string, message: FabricMessage, scan?: FrameScan): void {
     const glance = glanceAt(message, scan)
     switch (glance?.kind) {
@@ -108,12 +117,18 @@ export class Forwarder {
     }
   }
 
-  /** Calls of this cluster that travel together. @param scan of the text they came as; undefined when they came as an object */
+  /**
+   * Calls of this cluster that travel together.
+   * @param scan of the text they came as; undefined when they came as an object
+   */
   receiveBundle(from: string, bundle: CallBundle, scan?: BundleScan): void {
     this.#bundles.receive(from, bundle, scan)
   }
 
-  /** The answer to a request that is refused unread. Undefined: the message is no request, or wants no answer. */
+  /**
+   * The answer to a request that is refused unread. Undefined: the message is no request, or wants
+   * no answer.
+   */
   refusedCall(message: FabricMessage, reason: string): OutboundFrame | undefined {
     return this.#replies.refusalOf(message, reason)
   }
@@ -267,7 +282,10 @@ export class Forwarder {
     )
   }
 
-  /** Passes on a request that names another node, without reading its arguments. False: the node that has the function must be found first. */
+  /**
+   * Passes on a request that names another node, without reading its arguments. False: the node
+   * that has the function must be found first.
+   */
   #passOnUnread(message: FabricMessage, glance: RequestGlance, scan: FrameScan): boolean {
     const { command, target_cluster: targetCluster, target_node: targetNode } = glance
     const { headers } = message
@@ -288,7 +306,10 @@ export class Forwarder {
     return true
   }
 
-  /** Passes on a request for another cluster. Of its payload, only the record of the path is written anew. */
+  /**
+   * Passes on a request for another cluster. Of its payload, only the record of the path is written
+   * anew.
+   */
   #cross(
     targetCluster: string,
     message: FabricMessage,
@@ -325,7 +346,10 @@ export class Forwarder {
     })
   }
 
-  /** @param scan of the text of the message: with it, only the headers are printed anew, and the payload if it has changed */
+  /**
+   * @param scan of the text of the message: with it, only the headers are printed anew, and the
+   *   payload if it has changed
+   */
   #passOn(hop: string, message: FabricMessage, request: Answerable, scan: FrameScan): void {
     const { links, observer, place } = this.#parts
     const { command, request_id: requestId } = request
@@ -370,7 +394,10 @@ export class Forwarder {
       links.send(hop, passedOn(message, headers, scan))
   }
 
-  /** Takes partial results for a call of this node, or room for those of a function that runs here. False: it is neither, or too late. */
+  /**
+   * Takes partial results for a call of this node, or room for those of a function that runs here.
+   * False: it is neither, or too late.
+   */
   #receivePartialResults(message: FabricMessage, glance: ResponseGlance): boolean {
     const report = reportIn(glance.request_id)
     const response = report && wholeResponse(glance, message, this.#env.clock.wall())

@@ -78,7 +78,8 @@ export class IncomingRequests {
   }
 
   /**
-   * Runs a request. Returns false when another node must run it, because the function is not here or this node is stopping.
+   * Runs a request. Returns false when another node must run it, because the function is not here
+   * or this node is stopping.
    * @param answer gets the headers as they are after the work
    * @param flow for partial results; undefined: the caller waits for the result only
    */
@@ -143,7 +144,10 @@ export class IncomingRequests {
     return true
   }
 
-  /** Sends partial results back the way that the request came. @param window how many the caller takes ahead */
+  /**
+   * Sends partial results back the way that the request came.
+   * @param window how many the caller takes ahead
+   */
   partialResults(
     headers: FabricHeaders,
     { command, reply_to, request_id }: Answerable,
@@ -166,7 +170,10 @@ export class IncomingRequests {
     })
   }
 
-  /** Takes the number of partial results that the caller has taken. False: no such request of that node runs. */
+  /**
+   * Takes the number of partial results that the caller has taken. False: no such request of that
+   * node runs.
+   */
   partsTaken(requestId: string, { responder, result }: FabricRpcResponse): boolean {
     const request = this.#running.get(requestId)
     if (request === undefined || request.origin !== responder) return false
@@ -189,7 +196,8 @@ export class IncomingRequests {
   }
 
   /**
-   * The caller of a neighbour's requests. They count for the neighbour, whatever cluster they come from; each sees the catalog as its cluster does.
+   * The caller of a neighbour's requests. They count for the neighbour, whatever cluster they come
+   * from; each sees the catalog as its cluster does.
    */
   #sourceOf(
     from: string,

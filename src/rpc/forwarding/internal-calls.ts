@@ -1,4 +1,7 @@
-/** Calls that a node makes for itself, on behalf of no client, and functions that are for such calls. */
+/**
+ * Calls that a node makes for itself, on behalf of no client, and functions that are for such
+ * calls.
+ */
 import type { Clock, Random } from '../../base/index.ts'
 import { type Call, type Caller, unfollowed } from '../call.ts'
 import type { FunctionOptions } from '../functions/function.ts'
@@ -44,7 +47,10 @@ type Authorize = NonNullable<FunctionOptions['authorize']>
 
 const ofNodes = new WeakSet<Authorize>()
 
-/** Lets nodes call a function, and nobody else. @param isNode whether a connection is that of another node */
+/**
+ * Lets nodes call a function, and nobody else.
+ * @param isNode whether a connection is that of another node
+ */
 export function forNodes(isNode: (connectionId: string) => boolean): Authorize {
   // A client of another node has that node's connection too, but a name of its own.
   const authorize: Authorize = ({ caller }) =>

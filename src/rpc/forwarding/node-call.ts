@@ -17,7 +17,9 @@ export type CallNode = (
   timeoutMs?: number,
 ) => Promise<unknown>
 
-/** The promise resolves like that of a remote function, and rejects with RpcError 1004 on a timeout. */
+/**
+ * The promise resolves like that of a remote function, and rejects with RpcError 1004 on a timeout.
+ */
 export function createNodeCalls(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
   calls: Pick<Forwarder, 'functionAt'>,

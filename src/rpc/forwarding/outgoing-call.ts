@@ -1,4 +1,6 @@
-/** One command that is sent to the nodes that may run it, one after another, until one has answered. */
+/**
+ * One command that is sent to the nodes that may run it, one after another, until one has answered.
+ */
 import type { DeadlineHandle, MapHandle, TraceSpan } from '../../base/index.ts'
 import type { Plan } from '../../fabric/index.ts'
 import {
@@ -33,7 +35,10 @@ export class OutgoingCall {
   plan: Plan | undefined
   cluster = ''
   sentMs = 0
-  /** It went by neighbours, without a link to its node: it may end at a node that knows no further way. */
+  /**
+   * It went by neighbours, without a link to its node: it may end at a node that knows no further
+   * way.
+   */
   isIndirect = false
   /** Its place among the pending calls. */
   pending: MapHandle | undefined

@@ -1,8 +1,10 @@
 /**
- * Calls that start here for functions on other nodes: sends them, tracks them, and moves them to another node when they can not have been executed.
+ * Calls that start here for functions on other nodes: sends them, tracks them, and moves them to
+ * another node when they can not have been executed.
  *
- * A call is registered when it is sent, and unregistered by the first of: its answer, its deadline, the loss of its link or node, the end of its caller's
- * request. Calls to the same node within one turn are sent together, if the way there supports bundles.
+ * A call is registered when it is sent, and unregistered by the first of: its answer, its deadline,
+ * the loss of its link or node, the end of its caller's request. Calls to the same node within one
+ * turn are sent together, if the way there supports bundles.
  */
 import {
   type DeadlineHandle,
@@ -135,7 +137,8 @@ export class OutgoingCalls {
 
   /**
    * Settles a call, or sends it elsewhere if the answer says that it was not executed.
-   * @param response undefined when it is invalid; @param hops the reports of the nodes on the way, a JSON list
+   * @param response undefined when it is invalid
+   * @param hops the reports of the nodes on the way, a JSON list
    */
   answered(
     call: OutgoingCall,
@@ -375,7 +378,10 @@ export class OutgoingCalls {
     call.outcome.reject(error)
   }
 
-  /** The node, or one on the way, answered with an error. Errors are values for the caller, unless the call can be sent once more. */
+  /**
+   * The node, or one on the way, answered with an error. Errors are values for the caller, unless
+   * the call can be sent once more.
+   */
   #refused(call: OutgoingCall, answered: RawJson | null): void {
     const value = answered ?? errorValue({ error: 'fabric_rpc_failed', request_id: call.requestId })
     const {
@@ -384,7 +390,8 @@ export class OutgoingCalls {
       reason,
       refused_by: by,
     } = (value.parse() ?? {}) as Readonly<Record<string, unknown>>
-    // An error with a type comes from a function that ran and threw it: the call must not run again.
+    // An error with a type comes from a function that ran and threw it: the call must not run
+    // again.
     if (type !== undefined) return this.#succeed(call, value)
     if (typeof by === 'string' && typeof reason === 'string') {
       const { command, target } = call
@@ -395,7 +402,10 @@ export class OutgoingCalls {
     else this.#succeed(call, value)
   }
 
-  /** Sends a call once more, over a direct link, after it got lost on a detour. @param otherwise the answer if there is no link */
+  /**
+   * Sends a call once more, over a direct link, after it got lost on a detour.
+   * @param otherwise the answer if there is no link
+   */
   #retryDirectly(call: OutgoingCall, otherwise: RawJson): void {
     this.#unregister(call)
     call.endSpan('lost')
@@ -408,7 +418,10 @@ export class OutgoingCalls {
     )
   }
 
-  /** Tries another node, if there is an untried one. @param value the answer if there is none */
+  /**
+   * Tries another node, if there is an untried one.
+   * @param value the answer if there is none
+   */
   #retryElsewhere(call: OutgoingCall, why: 'unsent' | 'not_found', value: RawJson): void {
     call.endSpan(why)
     call.tried ??= new Set()
@@ -487,7 +500,10 @@ export class OutgoingCalls {
   }
 }
 
-/** Undefined: a link carries the arguments. @param characters of the arguments: counting bytes costs more, and is rarely needed */
+/**
+ * Undefined: a link carries the arguments.
+ * @param characters of the arguments: counting bytes costs more, and is rarely needed
+ */
 function tooLarge(
   { args, kwargs }: OutgoingCall,
   characters: number,

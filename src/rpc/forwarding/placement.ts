@@ -1,8 +1,9 @@
 /**
  * Where a command runs: on this node, on another, or nowhere, and why.
  *
- * Preference: the own cluster before others; this node before others of its cluster, unless it is far busier; then the lowest load; then the
- * highest version. Nodes that are equal in all of that take turns. `explain` shows the decision for the next command, and the reasons against each
+ * Preference: the own cluster before others; this node before others of its cluster, unless it is
+ * far busier; then the lowest load; then the highest version. Nodes that are equal in all of that
+ * take turns. `explain` shows the decision for the next command, and the reasons against each
  * candidate.
  */
 import { compareVersions, parseVersion } from '../../base/index.ts'
@@ -41,7 +42,10 @@ export interface PlacementParts {
 export interface NodeStates {
   /** Why no command is sent to a node; undefined when it can get some. */
   problemOf(nodeId: string): ExplainedReason | undefined
-  /** The load score of a node: its open connections, plus penalties for a bad or old status; undefined: unknown. */
+  /**
+   * The load score of a node: its open connections, plus penalties for a bad or old status;
+   * undefined: unknown.
+   */
   loadOf(nodeId: string): number | undefined
   ownLoad(): number
   /** Whether commands may go to a cluster. */
@@ -58,7 +62,10 @@ export interface FunctionRules {
 /** How functions on other nodes are called. */
 export interface RemoteCallers {
   functionAt(target: FunctionEntry): RemoteFunction
-  /** A function that no known node has, as hubs may find it; absent: there are none to ask. @param explain why it is not found here */
+  /**
+   * A function that no known node has, as hubs may find it; absent: there are none to ask.
+   * @param explain why it is not found here
+   */
   beyond?(selector: Selector, explain: () => NotFoundExplanation): RemoteFunction | undefined
 }
 
@@ -208,7 +215,10 @@ export class Placements implements RemoteFunctions {
     )
   }
 
-  /** Whether a command is about the node that is asked: it runs there or nowhere, even if other nodes have a function of its name. */
+  /**
+   * Whether a command is about the node that is asked: it runs there or nowhere, even if other
+   * nodes have a function of its name.
+   */
   #staysHere({ fun, targetCluster }: Selector): boolean {
     const { place, rules } = this.#parts
     return (
@@ -225,7 +235,8 @@ export class Placements implements RemoteFunctions {
       .map((entry) => this.#candidateOf(entry, selector))
     const candidates = [...own.candidates, ...others]
     if (candidates.length > 0) return noneQualifies(selector.fun, candidates)
-    // Names outlive their endpoints for a moment, and one that has just gone is no suggestion for itself.
+    // Names outlive their endpoints for a moment, and one that has just gone is no suggestion for
+    // itself.
     const otherNames = [...new Set(catalog.functionNames())].filter((name) => name !== selector.fun)
     return unknownName(selector.fun, otherNames, caller, absence)
   }

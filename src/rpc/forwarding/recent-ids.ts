@@ -1,11 +1,13 @@
 /**
  * Remembers the latest ids, to recognise copies.
  *
- * There are two generations of ids: when the younger one is full, the older one is dropped as a whole. A single set that removes its oldest id each
- * time would leave a row of holes at its beginning, and every search for the oldest would cross them.
+ * There are two generations of ids: when the younger one is full, the older one is dropped as a
+ * whole. A single set that removes its oldest id each time would leave a row of holes at its
+ * beginning, and every search for the oldest would cross them.
  *
- * The ULIDs that a node makes within a millisecond differ only in their last two characters. So an id is kept as a stem and a number for its ending,
- * and successive ids with one stem need no search in a table and no copy of their text.
+ * The ULIDs that a node makes within a millisecond differ only in their last two characters. So an
+ * id is kept as a stem and a number for its ending, and successive ids with one stem need no search
+ * in a table and no copy of their text.
  */
 import { copiedText } from '../../base/index.ts'
 

@@ -1,4 +1,7 @@
-/** Callers that are connected to another node, where their names are not those of this cluster, or nobody proves them. */
+/**
+ * Callers that are connected to another node, where their names are not those of this cluster, or
+ * nobody proves them.
+ */
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 
@@ -16,8 +19,9 @@ interface RemoteCallerInit {
 }
 
 /**
- * A caller whose name a rule must not mistake for "none": `credential !== 'pages'` would admit null. A rule that reads what this node does not know ends
- * the call with 403. The names are accessors of the class, so that copies and logs of a caller leave them out.
+ * A caller whose name a rule must not mistake for "none": `credential !== 'pages'` would admit
+ * null. A rule that reads what this node does not know ends the call with 403. The names are
+ * accessors of the class, so that copies and logs of a caller leave them out.
  */
 export class RemoteCaller implements Caller {
   readonly connectionId: string
@@ -63,7 +67,9 @@ export class RemoteCaller implements Caller {
   }
 }
 
-/** The name of a caller for lists, logs and records: null where there is none, or nobody proves it. */
+/**
+ * The name of a caller for lists, logs and records: null where there is none, or nobody proves it.
+ */
 export function knownIdentity(caller: Pick<Caller, 'identity'>): string | null {
   return caller instanceof RemoteCaller ? caller.knownIdentity : caller.identity
 }

@@ -1,6 +1,7 @@
 /**
- * Partial results of a call between nodes. They travel as answers do, under ids of their own, and room for more returns the same way: a node on the way
- * passes both on, whatever implementation or release it is of. Only the two ends know what they are.
+ * Partial results of a call between nodes. They travel as answers do, under ids of their own, and
+ * room for more returns the same way: a node on the way passes both on, whatever implementation or
+ * release it is of. Only the two ends know what they are.
  */
 import type { Cancel } from '../../base/index.ts'
 import { RawJson, scanArray, sliceAt } from '../../wire/index.ts'
@@ -31,7 +32,10 @@ export function reportIn(
   return undefined
 }
 
-/** @param first number of the first of them. @param isLast no more will come */
+/**
+ * @param first number of the first of them.
+ * @param isLast no more will come
+ */
 export function partsText(
   first: number,
   parts: readonly string[],
@@ -43,7 +47,9 @@ export function partsText(
   )
 }
 
-/** Takes the parts of a call on another node, and hands them on as fast as the caller takes them. */
+/**
+ * Takes the parts of a call on another node, and hands them on as fast as the caller takes them.
+ */
 export class PartialResultReceiver {
   readonly #reporter: Reporter
   readonly #failed: (error: Error) => void
@@ -53,7 +59,10 @@ export class PartialResultReceiver {
   #handedOn: Promise<void> = Promise.resolve()
   #stop: Cancel | undefined
 
-  /** @param failed called when a part can not be handed on: the caller has gone, or the way to it is too narrow */
+  /**
+   * @param failed called when a part can not be handed on: the caller has gone, or the way to it is
+   *   too narrow
+   */
   constructor(reporter: Reporter, failed: (error: Error) => void) {
     this.#reporter = reporter
     this.#failed = failed

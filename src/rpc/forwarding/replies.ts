@@ -75,7 +75,10 @@ export class Replies {
     this.#sendMessage(this.#answerTo(headers, request, given, hops), replyTo, predecessor)
   }
 
-  /** The answer to a request that is refused before its node reads it. Undefined: the message is no request, or wants no answer. */
+  /**
+   * The answer to a request that is refused before its node reads it. Undefined: the message is no
+   * request, or wants no answer.
+   */
   refusalOf(message: FabricMessage, reason: string): OutboundFrame | undefined {
     const request = glanceAt(message, undefined)
     if (request?.kind !== 'rpc-request' || request.reply_to === '') return undefined
@@ -126,7 +129,8 @@ export class Replies {
 
   /**
    * Sends an answer to the node the request came from, or else by any way to the requester.
-   * @param id for the log. @param visited by the answer
+   * @param id for the log.
+   * @param visited by the answer
    */
   sendBack(
     frame: OutboundFrame,

@@ -1,4 +1,6 @@
-/** The tenant of a call, in the metadata of its headers. Older nodes pass the metadata on unread. */
+/**
+ * The tenant of a call, in the metadata of its headers. Older nodes pass the metadata on unread.
+ */
 import type { RawJson } from '../../wire/index.ts'
 
 /** Proves to other nodes that a tenant was verified, and checks their proofs. */

@@ -1,4 +1,7 @@
-/** Collects items of one turn of the event loop that have something in common, and sends them together when the turn ends. */
+/**
+ * Collects items of one turn of the event loop that have something in common, and sends them
+ * together when the turn ends.
+ */
 import { TurnCounter } from '../../base/index.ts'
 
 export interface TurnGroupsOptions<C, I> {
@@ -9,8 +12,9 @@ export interface TurnGroupsOptions<C, I> {
 }
 
 /**
- * A group of this many items is sent at once. A frame costs the receiving process as much as some twenty of its calls, so groups should be large;
- * but a group of all calls under way would leave every other process idle. Half of the usual 64 calls in flight makes two groups that overlap.
+ * A group of this many items is sent at once. A frame costs the receiving process as much as some
+ * twenty of its calls, so groups should be large; but a group of all calls under way would leave
+ * every other process idle. Half of the usual 64 calls in flight makes two groups that overlap.
  */
 const ITEMS_MAX = 32
 /** Longest group, characters. */

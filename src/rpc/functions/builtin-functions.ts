@@ -1,13 +1,19 @@
 /**
- * The functions nodes have by themselves: those of every node, and those its systems declare. They are not services, and some of them are about the
- * node that is asked.
+ * The functions nodes have by themselves: those of every node, and those its systems declare. They
+ * are not services, and some of them are about the node that is asked.
  */
 
-/** Where a command runs: on any node that has the function, or on the node it arrives at, unless it names another cluster. */
+/**
+ * Where a command runs: on any node that has the function, or on the node it arrives at, unless it
+ * names another cluster.
+ */
 export type Whereabouts = 'anywhere' | 'where_it_arrives'
 
 export interface BuiltinFunctions {
-  /** Whether nodes have a function of this name by themselves, with or without the system it belongs to. */
+  /**
+   * Whether nodes have a function of this name by themselves, with or without the system it belongs
+   * to.
+   */
   isBuiltin(name: string): boolean
   runsWhereItArrives(name: string): boolean
 }

@@ -26,13 +26,21 @@ import { type TypeInit, typeSpecOf } from './type-spec.ts'
 export interface ResultCaching {
   /** How long a result is fresh. Default: for ever. */
   readonly ttlSeconds?: number | undefined
-  /** How long after that the old result is still returned, while a new one is computed. Default: 0. */
+  /**
+   * How long after that the old result is still returned, while a new one is computed. Default: 0.
+   */
   readonly staleSeconds?: number | undefined
   /** How long a result of null is kept. Default: 10, at most `ttlSeconds`. */
   readonly missSeconds?: number | undefined
-  /** By which results are removed together: `node.cache.invalidate('tag=NAME')`. A function gets what the called one gets. */
+  /**
+   * By which results are removed together: `node.cache.invalidate('tag=NAME')`. A function gets
+   * what the called one gets.
+   */
   readonly tags?: readonly string[] | ((...args: never[]) => readonly string[]) | undefined
-  /** Returns what the result depends on; it gets what the called function gets. Default: the arguments. */
+  /**
+   * Returns what the result depends on; it gets what the called function gets. Default: the
+   * arguments.
+   */
   readonly key?: ((...args: never[]) => unknown) | undefined
 }
 
@@ -41,7 +49,9 @@ export interface FunctionOptions {
   readonly functionId?: string | undefined
   /** `MAJOR[.MINOR[.PATCH]]`, default `1.0.0`. */
   readonly version?: string | undefined
-  /** Resources (data sets, GPUs) a call may require; the command's `locs` must all be among them. */
+  /**
+   * Resources (data sets, GPUs) a call may require; the command's `locs` must all be among them.
+   */
   readonly resources?: Iterable<string> | undefined
   /** Default: the name up to its last dot. */
   readonly namespace?: string | undefined
@@ -52,17 +62,21 @@ export interface FunctionOptions {
   readonly doc?: DocInit | undefined
   readonly examples?: readonly ExampleInit[] | undefined
   /**
-   * Parameters in order, each a type word, a JSON Schema or a Standard Schema (zod, valibot, arktype); a call that does not fit them is refused. Without this, the names are read from the
-   * function's source and JavaScript's rules hold: a missing argument is `undefined`, a surplus one is ignored.
+   * Parameters in order, each a type word, a JSON Schema or a Standard Schema (zod, valibot,
+   * arktype); a call that does not fit them is refused. Without this, the names are read from the
+   * function's source and JavaScript's rules hold: a missing argument is `undefined`, a surplus one
+   * is ignored.
    */
   readonly params?: Readonly<Record<string, ParameterInit>> | undefined
   /** Documents the result, which is not checked. */
   readonly returns?: TypeInit | undefined
-  /** Pass the running call (signal, deadline, caller) as first argument. Not for worker functions. */
+  /**
+   * Pass the running call (signal, deadline, caller) as first argument. Not for worker functions.
+   */
   readonly withCall?: boolean | undefined
   /**
-   * Arguments arrive as `RawJson` where only their text is faithful (`1.0`, integers beyond 64-bit floats); the function passes them on. Not for
-   * worker functions.
+   * Arguments arrive as `RawJson` where only their text is faithful (`1.0`, integers beyond 64-bit
+   * floats); the function passes them on. Not for worker functions.
    */
   readonly raw?: boolean | undefined
   /** The `this` of a method. A bound function would hide the names of its parameters. */
@@ -70,7 +84,8 @@ export interface FunctionOptions {
   /** Who may call: false answers 403. */
   readonly authorize?: ((call: Call) => boolean | Promise<boolean>) | undefined
   /**
-   * Keeps results in the cache of the node, for all callers and for all nodes that have the function. A function with `withCall` needs `key` there.
+   * Keeps results in the cache of the node, for all callers and for all nodes that have the
+   * function. A function with `withCall` needs `key` there.
    */
   readonly cache?: ResultCaching | undefined
 }
@@ -180,7 +195,10 @@ export function describeFunction(
   }
 }
 
-/** The parameters besides the running call. A function with rest parameters receives the running call among them. */
+/**
+ * The parameters besides the running call. A function with rest parameters receives the running
+ * call among them.
+ */
 function withoutCall(own: readonly Parameter[] | undefined): readonly Parameter[] | undefined {
   return own?.[0]?.kind === 'var_positional' ? own : own?.slice(1)
 }

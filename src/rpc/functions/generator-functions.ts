@@ -3,7 +3,9 @@ import { encodeJson, RawJson } from '../../wire/index.ts'
 import type { RunningCall } from '../call.ts'
 import type { Invoke } from './registry.ts'
 
-/** Longest list for a caller that waits for the end, characters: about what one answer can carry. */
+/**
+ * Longest list for a caller that waits for the end, characters: about what one answer can carry.
+ */
 const LIST_CHARACTERS_MAX = 16 * 1024 * 1024
 
 /** Whether it is written as `function*` or `async function*`. */
@@ -12,8 +14,9 @@ export function isGenerator(fn: unknown): boolean {
 }
 
 /**
- * Runs a generator to its end, as fast as its caller takes the parts. A caller that waits for the result only gets what the function returns, or, if it
- * returns nothing, the list of all it has yielded.
+ * Runs a generator to its end, as fast as its caller takes the parts. A caller that waits for the
+ * result only gets what the function returns, or, if it returns nothing, the list of all it has
+ * yielded.
  */
 export function yielding(invoke: Invoke): Invoke {
   return async (args, call) => {

@@ -1,4 +1,7 @@
-/** The explanation for a caller when no function fits its command: every candidate that it may see, or that there is none. */
+/**
+ * The explanation for a caller when no function fits its command: every candidate that it may see,
+ * or that there is none.
+ */
 import type { Caller } from '../call.ts'
 
 export interface Candidate {
@@ -28,7 +31,10 @@ export interface Absence {
   whyAbsent(name: string, caller: Caller): string | undefined
   /** How to get a function that nodes have only on request. */
   remedy?(name: string): string | undefined
-  /** Nodes that should be linked and can not be reached, as far as the caller may see them: they may have the function. */
+  /**
+   * Nodes that should be linked and can not be reached, as far as the caller may see them: they may
+   * have the function.
+   */
   unreached?(caller: Caller): readonly string[]
 }
 

@@ -1,8 +1,9 @@
 /**
- * Parameters of a function, declared or read from its source, and the binding of a call's arguments to them.
+ * Parameters of a function, declared or read from its source, and the binding of a call's arguments
+ * to them.
  *
- * A Python caller may pass `add(1, b=2)`. JavaScript has no keyword arguments, so they are placed by parameter name. Errors use Python's wording,
- * since callers of both languages meet them.
+ * A Python caller may pass `add(1, b=2)`. JavaScript has no keyword arguments, so they are placed
+ * by parameter name. Errors use Python's wording, since callers of both languages meet them.
  */
 import {
   counted,
@@ -21,7 +22,10 @@ export type ParameterKind =
   | 'keyword_only'
   | 'var_keyword'
 
-/** One declared parameter: a type word (`int`, `list[str]`), a JSON Schema with `default` and `description`, or a Standard Schema. */
+/**
+ * One declared parameter: a type word (`int`, `list[str]`), a JSON Schema with `default` and
+ * `description`, or a Standard Schema.
+ */
 export type ParameterInit =
   | TypeInit
   | {
@@ -41,7 +45,10 @@ export interface Parameter {
   readonly doc: string
   /** Checks the argument in place of `type`, also a missing one. */
   readonly schema?: StandardSchema
-  /** Of a schema that takes `undefined` and no null: JSON has turned the `undefined` of a caller into null. */
+  /**
+   * Of a schema that takes `undefined` and no null: JSON has turned the `undefined` of a caller
+   * into null.
+   */
   readonly nullMeansMissing?: boolean
 }
 
@@ -51,7 +58,10 @@ class ArgumentError extends Error {
   readonly code = 'invalid_arguments'
 }
 
-/** @param own parameters in the source: a default there, as in `(limit = 10)`, makes the declared parameter optional */
+/**
+ * @param own parameters in the source: a default there, as in `(limit = 10)`, makes the declared
+ *   parameter optional
+ */
 export function declaredParameters(
   init: Readonly<Record<string, ParameterInit>>,
   own: readonly Parameter[] = [],
@@ -112,8 +122,9 @@ function acceptsAtOnce(schema: StandardSchema, value: unknown): boolean {
 }
 
 /**
- * Parameters as the function's source names them, or undefined where the source does not show them (native and bound functions, destructuring).
- * Types are unknown, and the function applies its own defaults.
+ * Parameters as the function's source names them, or undefined where the source does not show them
+ * (native and bound functions, destructuring). Types are unknown, and the function applies its own
+ * defaults.
  */
 export function parametersOf(fn: (...args: never[]) => unknown): Parameter[] | undefined {
   const list = parameterList(Function.prototype.toString.call(fn))
@@ -147,7 +158,10 @@ function parameterList(source: string): string[] | undefined {
   return list === undefined || text.includes('[native code]') ? undefined : list
 }
 
-/** The parts between the commas from `start` to the bracket that closes what is open there; undefined: there is none. */
+/**
+ * The parts between the commas from `start` to the bracket that closes what is open there;
+ * undefined: there is none.
+ */
 function enclosedText(text: string, start: number): string[] | undefined {
   const items: string[] = []
   let depth = 0
@@ -181,14 +195,20 @@ function stringEnd(text: string, start: number): number {
 /** Shape of a function's parameters, prepared once at registration. */
 export interface Signature {
   readonly fun: string
-  /** False: the names come from the source and arguments follow JavaScript's rules: any number of them, `undefined` where one is missing. */
+  /**
+   * False: the names come from the source and arguments follow JavaScript's rules: any number of
+   * them, `undefined` where one is missing.
+   */
   readonly isDeclared: boolean
   /** Undefined: unknown, any positional arguments pass. */
   readonly parameters: readonly Parameter[] | undefined
   readonly positional: readonly Parameter[]
   readonly requiredCount: number
   readonly takesRest: boolean
-  /** Whether the arguments of any parameter are checked or filled in. If not, a plain positional call needs no binding. */
+  /**
+   * Whether the arguments of any parameter are checked or filled in. If not, a plain positional
+   * call needs no binding.
+   */
   readonly careful: boolean
 }
 
@@ -218,7 +238,8 @@ export function signatureOf(
 const NO_KWARGS: Readonly<Record<string, unknown>> = Object.freeze({})
 
 /**
- * The argument list to call the function with. Keyword-only parameters and the var-keyword one follow the positional ones, in declaration order.
+ * The argument list to call the function with. Keyword-only parameters and the var-keyword one
+ * follow the positional ones, in declaration order.
  * @param raw keep values as carried text, for functions that only pass them on
  * @throws ArgumentError
  */
@@ -305,7 +326,10 @@ function bindCarefully(
 
 const MISSING = Symbol('missing')
 
-/** The argument for one parameter, or its default; {@link MISSING}: it has none. @param left keyword arguments; the one that is used is removed */
+/**
+ * The argument for one parameter, or its default; {@link MISSING}: it has none.
+ * @param left keyword arguments; the one that is used is removed
+ */
 function argumentOf(
   { fun, isDeclared, positional }: Signature,
   parameter: Parameter,

@@ -1,8 +1,9 @@
 /**
- * The functions of this node: registration, and the choice of one for a command, with a reason for every candidate that was not chosen.
+ * The functions of this node: registration, and the choice of one for a command, with a reason for
+ * every candidate that was not chosen.
  *
- * One name belongs to one function id, and vice versa; several versions may be registered at once. The highest version that satisfies id,
- * constraint and resources runs.
+ * One name belongs to one function id, and vice versa; several versions may be registered at once.
+ * The highest version that satisfies id, constraint and resources runs.
  */
 import {
   compareVersions,
@@ -45,7 +46,10 @@ export interface RegisteredFunction {
   readonly raw: boolean
   readonly authorize: ((call: Call) => boolean | Promise<boolean>) | undefined
   readonly invoke: Invoke
-  /** Set while somebody counts the calls of this function: those of all functions would cost too much. */
+  /**
+   * Set while somebody counts the calls of this function: those of all functions would cost too
+   * much.
+   */
   watch: CallWatch | undefined
   /** Its calls that have returned or thrown, while somebody waited for them. */
   ended: number
@@ -176,7 +180,10 @@ export class Registry {
     return [...this.#listed]
   }
 
-  /** @param versions of the function that are registered already. @throws RegistrationError */
+  /**
+   * @param versions of the function that are registered already.
+   * @throws RegistrationError
+   */
   #assertAddable(
     { functionId, name, versionText }: RegisteredFunction,
     versions: readonly RegisteredFunction[],

@@ -1,4 +1,7 @@
-/** Parameters that a Standard Schema declares: the function gets what the schemas make of its arguments, or does not run. */
+/**
+ * Parameters that a Standard Schema declares: the function gets what the schemas make of its
+ * arguments, or does not run.
+ */
 import { isThenable, type StandardSchema } from '../../base/index.ts'
 import { type Conforming, conform } from '../../wire/index.ts'
 import type { FunctionOptions } from './function.ts'
@@ -12,7 +15,8 @@ export interface FunctionSchemas {
 }
 
 /**
- * The options with the schemas of a contract. Parameters keep the names that `params` or the source gives them; others are `arg1`, `arg2`, ….
+ * The options with the schemas of a contract. Parameters keep the names that `params` or the source
+ * gives them; others are `arg1`, `arg2`, ….
  * @param target the function; anything else has no source
  */
 export function withSchemas(
@@ -33,7 +37,10 @@ export function withSchemas(
   }
 }
 
-/** The function with its arguments checked first; the same function if no parameter has a schema. @throws RegistrationError */
+/**
+ * The function with its arguments checked first; the same function if no parameter has a schema.
+ * @throws RegistrationError
+ */
 export function withCheckedArguments(fn: RegisteredFunction): RegisteredFunction {
   const { parameters = [] } = fn.signature
   if (parameters.every(({ schema }) => schema === undefined)) return fn
@@ -47,7 +54,10 @@ export function withCheckedArguments(fn: RegisteredFunction): RegisteredFunction
     ...fn,
     invoke(args, call) {
       const values = [...args]
-      /** One after another, so that no rejection goes unhandled after an earlier argument has failed. */
+      /**
+       * One after another, so that no rejection goes unhandled after an earlier argument has
+       * failed.
+       */
       const checkFrom = (first: number): unknown => {
         for (let at = first; at < parameters.length; at++) {
           const checked = checkArgument(parameters[at] as Parameter, args[at], what)

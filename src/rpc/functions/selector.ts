@@ -24,7 +24,10 @@ export function selectorOf(cmd: Command): Selector {
   }
 }
 
-/** A malformed version constraint, with the error name that callers of the reference implementation know. */
+/**
+ * A malformed version constraint, with the error name that callers of the reference implementation
+ * know.
+ */
 class ConstraintError extends Error {
   override readonly name = 'ValueError'
   readonly code = 'invalid_version_constraint'

@@ -1,11 +1,17 @@
-/** Which functions publish their whole specification to other nodes; the summary is always published. */
+/**
+ * Which functions publish their whole specification to other nodes; the summary is always
+ * published.
+ */
 import { canonicalJson, namespaceMatches } from '../../wire/index.ts'
 import type { RpcSpec } from './spec.ts'
 
 interface SharePolicy {
   /** `full` publishes specifications; anything else publishes summaries only. */
   readonly mode: string
-  /** Namespaces or names whose specifications are published, each with everything below it; empty: all. */
+  /**
+   * Namespaces or names whose specifications are published, each with everything below it; empty:
+   * all.
+   */
   readonly namespaces: readonly string[]
   /** Largest specification that is published, bytes of its canonical text; null: no limit. */
   readonly bytesMax: number | null

@@ -1,4 +1,7 @@
-/** The published description of a function: shown by `rpc_list` and `rpc_describe`, and part of its catalog entry. */
+/**
+ * The published description of a function: shown by `rpc_list` and `rpc_describe`, and part of its
+ * catalog entry.
+ */
 import { jsonSchemaOf, type StandardSchema } from '../../base/index.ts'
 import type { FunctionIdentity } from '../../wire/index.ts'
 import type { Parameter, ParameterKind } from './parameters.ts'
@@ -130,7 +133,10 @@ function described(schema: StandardSchema | undefined): Described {
   return json_schema === undefined ? {} : { json_schema }
 }
 
-/** The digest covers a default of null; the published spec leaves the null out, like every empty field. */
+/**
+ * The digest covers a default of null; the published spec leaves the null out, like every empty
+ * field.
+ */
 function withoutNullDefault(parameter: SpecParameter): SpecParameter {
   if (parameter.default.json_value !== null) return parameter
   return { ...parameter, default: { has_default: true, encoding: 'json' } }
@@ -168,7 +174,10 @@ function specDoc(init: DocInit | undefined, name: string): SpecDoc {
   return parseDoc(init ?? '', name)
 }
 
-/** Reads a structured comment: summary line, description, an `Args:` section of `name: text` lines, a `Returns:` section. */
+/**
+ * Reads a structured comment: summary line, description, an `Args:` section of `name: text` lines,
+ * a `Returns:` section.
+ */
 function parseDoc(text: string, name: string): SpecDoc {
   const lines = text.split('\n').map((line) => line.trim())
   const first = lines.findIndex((line) => line !== '')

@@ -1,4 +1,7 @@
-/** Types of parameters and results, in the vocabulary that all nodes of a mixed cluster read: `int`, `list[str]`, `float | None`. */
+/**
+ * Types of parameters and results, in the vocabulary that all nodes of a mixed cluster read: `int`,
+ * `list[str]`, `float | None`.
+ */
 import { isObject, isStandardSchema, jsonSchemaOf, type StandardSchema } from '../../base/index.ts'
 
 /** A type word, a JSON Schema (which a TypeBox type is), or a Standard Schema. */
@@ -59,7 +62,8 @@ export function typeSpecOf(init: TypeInit | undefined): TypeSpec {
   if (isStandardSchema(init)) return typeSpecOf(jsonSchemaOf(init))
   if (typeof init !== 'string') return fromDisplay(displayOf(init))
   const display = onTheWire(init)
-  // A type that needs no translation keeps its text, spaces included, so that its function keeps its digest.
+  // A type that needs no translation keeps its text, spaces included, so that its function keeps
+  // its digest.
   return fromDisplay(withoutSpaces(display) === withoutSpaces(init) ? init : display)
 }
 
@@ -67,7 +71,10 @@ function withoutSpaces(text: string): string {
   return text.replace(/\s+/g, '')
 }
 
-/** Translates a type in TypeScript's notation to that of the wire: `string[] | null` is `list[str] | None`. */
+/**
+ * Translates a type in TypeScript's notation to that of the wire: `string[] | null` is `list[str] |
+ * None`.
+ */
 function onTheWire(type: string): string {
   const members = topLevelParts(type, '|')
   if (members.length > 1) return members.map(onTheWire).join(' | ')

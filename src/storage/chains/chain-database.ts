@@ -1,4 +1,7 @@
-/** Chains in a SQLite file as the Python implementation writes it: either program goes on with the file of the other one. */
+/**
+ * Chains in a SQLite file as the Python implementation writes it: either program goes on with the
+ * file of the other one.
+ */
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { StorageError, type StorageErrorCode } from '../errors.ts'
@@ -143,7 +146,10 @@ export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions
   }
 }
 
-/** Reads the indexes of a ledger that is there, and makes a new file if one is damaged. @returns what was done */
+/**
+ * Reads the indexes of a ledger that is there, and makes a new file if one is damaged.
+ * @returns what was done
+ */
 function repairedIndexes(path: string): string | undefined {
   if (!existsSync(path)) return undefined
   const read = (db: DatabaseSync) =>
@@ -195,7 +201,8 @@ function emptyRemark(path: string): string | undefined {
 }
 
 function prepareStatements(db: DatabaseSync, path: string, isReadOnly: boolean) {
-  // No write-ahead log: whenever nobody writes, the file alone is the whole ledger, and can be handed on.
+  // No write-ahead log: whenever nobody writes, the file alone is the whole ledger, and can be
+  // handed on.
   if (!isReadOnly) db.exec(`PRAGMA journal_mode = TRUNCATE; PRAGMA synchronous = FULL; ${TABLES}`)
   const limit = isReadOnly ? undefined : createSizeLimit(db, path, Number.POSITIVE_INFINITY)
   return { limit, ...prepared(db, STATEMENTS) }

@@ -13,7 +13,10 @@ interface Pending {
   readonly reject: (error: Error) => void
 }
 
-/** @throws StorageError (by way of the promise) when the file can not be opened, or is none of a ledger */
+/**
+ * @throws StorageError (by way of the promise) when the file can not be opened, or is none of a
+ *   ledger
+ */
 export async function openChainFile(options: ChainFileOptions): Promise<ChainRows> {
   const { port1: port, port2 } = new MessageChannel()
   const init: ChainWorkerInit = { options, port: port2 }

@@ -1,5 +1,6 @@
 /**
- * Where chains of blocks are kept, as texts: whoever stores them knows what they mean. The two tables are those of the Python implementation.
+ * Where chains of blocks are kept, as texts: whoever stores them knows what they mean. The two
+ * tables are those of the Python implementation.
  */
 import { StorageError } from '../errors.ts'
 
@@ -31,12 +32,16 @@ export interface ChainRows {
   /** What the log of a node should say about the file. */
   readonly remark?: string | undefined
   chains(): Promise<readonly StoredChain[]>
-  /** In the order of their heights, `max` at most, and fewer if they are large. None: the chain ends before. */
+  /**
+   * In the order of their heights, `max` at most, and fewer if they are large. None: the chain ends
+   * before.
+   */
   read(chainId: string, height: number, max: number): Promise<readonly BlockRow[]>
   /** Replaces all that is stored of a chain. */
   save(chain: ChainRow, blocks: readonly BlockRow[]): Promise<void>
   /**
-   * Continues a chain, or begins it. Rejects when the first of them does not follow the last one stored.
+   * Continues a chain, or begins it. Rejects when the first of them does not follow the last one
+   * stored.
    * @param follows hash of the block before them; empty: there is none
    */
   append(chain: ChainRow, blocks: readonly BlockRow[], follows: string): Promise<void>

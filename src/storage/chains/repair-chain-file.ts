@@ -1,4 +1,7 @@
-/** Makes a new file of a ledger whose index is damaged. A ledger with a gap proves nothing, so it is not repaired if a single row can not be read. */
+/**
+ * Makes a new file of a ledger whose index is damaged. A ledger with a gap proves nothing, so it is
+ * not repaired if a single row can not be read.
+ */
 
 import { constants, copyFileSync, renameSync, rmSync } from 'node:fs'
 import type { DatabaseSync } from 'node:sqlite'

@@ -10,7 +10,10 @@ export interface JournalReport {
   readonly logs: readonly { readonly namespace: string; readonly count: number }[]
 }
 
-/** Reads all of it. @throws StorageError when it is damaged */
+/**
+ * Reads all of it.
+ * @throws StorageError when it is damaged
+ */
 export function inspectJournal(path: string): JournalReport {
   const logs = new LiveLogs()
   const file = openSync(path, 'r')

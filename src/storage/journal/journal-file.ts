@@ -1,6 +1,7 @@
 /**
- * The file of a journal. It grows by one write a record, into space that was filled with zeros before: so nothing but the data has to reach the disk. The
- * system waits for the disk within that write (`O_DSYNC`), which spares a second call and two changes of threads.
+ * The file of a journal. It grows by one write a record, into space that was filled with zeros
+ * before: so nothing but the data has to reach the disk. The system waits for the disk within that
+ * write (`O_DSYNC`), which spares a second call and two changes of threads.
  */
 import {
   closeSync,
@@ -136,7 +137,10 @@ export class JournalFile {
     await this.#sync()
   }
 
-  /** Whoever opens `path` from now on finds this one; after a loss of power that is certain only once the directory is synced. */
+  /**
+   * Whoever opens `path` from now on finds this one; after a loss of power that is certain only
+   * once the directory is synced.
+   */
   async takePlace(path: string): Promise<void> {
     await this.#sync()
     this.#reopen(unfinished(path))

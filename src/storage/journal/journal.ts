@@ -1,8 +1,10 @@
 /**
- * Logs in a file of their own, for whoever waits for each change by itself. This thread writes them, with one write to the disk a change, and those that
- * gather meanwhile share the next one. A database in another thread costs several times as much: each thread has to wake the other.
+ * Logs in a file of their own, for whoever waits for each change by itself. This thread writes
+ * them, with one write to the disk a change, and those that gather meanwhile share the next one. A
+ * database in another thread costs several times as much: each thread has to wake the other.
  *
- * What was given up is left behind when a smaller file takes the place of this one. On a full disk, writes wait until there is room again.
+ * What was given up is left behind when a smaller file takes the place of this one. On a full disk,
+ * writes wait until there is room again.
  */
 import { StorageError, type StorageErrorCode, storageClosed } from '../errors.ts'
 import type { LogBounds } from '../log-store.ts'
@@ -23,7 +25,10 @@ const WASTE_BYTES = 2 ** 22
 /** Between two attempts to write to a full disk. */
 const FULL_PAUSE_MS = 1_000
 
-/** @param isSynced what is answered survives a loss of power. @throws StorageError (by way of the promise) */
+/**
+ * @param isSynced what is answered survives a loss of power.
+ * @throws StorageError (by way of the promise)
+ */
 export async function openJournal(path: string, isSynced: boolean): Promise<OpenJournal> {
   try {
     return new OpenJournal(await JournalFile.open(path, isSynced), path, isSynced)
@@ -156,7 +161,8 @@ export class OpenJournal implements Journal {
       await this.#fill(smaller)
       this.#wasteMax = WASTE_BYTES
     } catch {
-      // The larger one still has all. Each attempt copies much, so the next one has to be worth more.
+      // The larger one still has all. Each attempt copies much, so the next one has to be worth
+      // more.
       smaller?.discard(this.path)
       this.#wasteMax = 2 * this.#file.waste
     }

@@ -1,4 +1,7 @@
-/** The logs of a journal as its records have left them: bounds and states, and where in the file each entry is. */
+/**
+ * The logs of a journal as its records have left them: bounds and states, and where in the file
+ * each entry is.
+ */
 import type { LogBounds } from '../log-store.ts'
 import type { JournalRecord } from './record.ts'
 
@@ -25,7 +28,10 @@ export class LiveLogs {
     return { first, next: first + places.length, state }
   }
 
-  /** @param place of the record in the file. @returns the bounds after each of its changes */
+  /**
+   * @param place of the record in the file.
+   * @returns the bounds after each of its changes
+   */
   apply({ changes, entriesAt }: JournalRecord, place: number): LogBounds[] {
     const bounds: LogBounds[] = []
     let at = place + entriesAt

@@ -1,4 +1,7 @@
-/** Where the journals of a database are: beside it, each under a name that begins with that of the database. */
+/**
+ * Where the journals of a database are: beside it, each under a name that begins with that of the
+ * database.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 

@@ -1,7 +1,9 @@
 /**
- * Records of a journal. Each is one write to the disk, and so the unit that a power cut can tear: it counts as a whole, or not at all.
+ * Records of a journal. Each is one write to the disk, and so the unit that a power cut can tear:
+ * it counts as a whole, or not at all.
  *
- *     marker | bytes that follow | their CRC-32 | head: JSON in one line | entries in UTF-8, without anything between them
+ *     marker | bytes that follow | their CRC-32 | head: JSON in one line | entries in UTF-8,
+ *       without anything between them
  */
 import { crc32 } from 'node:zlib'
 
@@ -64,7 +66,10 @@ export function encodeRecord(
   return { ...head, bytes, entriesAt, data }
 }
 
-/** @param bytesAt what a file has at a place, as far as it goes. @returns undefined: there is no whole record at this place */
+/**
+ * @param bytesAt what a file has at a place, as far as it goes.
+ * @returns undefined: there is no whole record at this place
+ */
 export function recordAt(
   place: number,
   bytesAt: (place: number, length: number) => Buffer,

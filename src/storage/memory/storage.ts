@@ -1,5 +1,6 @@
 /**
- * Storage that ends with its process. The data stands apart from the storage, so that a simulated node finds it again when it starts anew.
+ * Storage that ends with its process. The data stands apart from the storage, so that a simulated
+ * node finds it again when it starts anew.
  */
 import { answerOf, askedStores, type Call, calledStores } from '../calls.ts'
 import { storageClosed } from '../errors.ts'

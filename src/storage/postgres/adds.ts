@@ -1,8 +1,9 @@
 /**
- * How messages get into the queues of all nodes: those that are sent at the same time by one statement, in the order of sending.
+ * How messages get into the queues of all nodes: those that are sent at the same time by one
+ * statement, in the order of sending.
  *
- * A message whose id or content an open transaction of a program has sent must wait for the end of that transaction. It does so in a second line, so
- * that the others go on.
+ * A message whose id or content an open transaction of a program has sent must wait for the end of
+ * that transaction. It does so in a second line, so that the others go on.
  */
 import { queueEnded, StorageError } from '../errors.ts'
 import { gathered } from './gather.ts'
@@ -53,8 +54,9 @@ const ADD = `${insertWith('')} ${sentWith('', '')} ${END}`
 const KNOWN = `, $11::text[], $12::float8[], $13::text[], $14::float8[]`
 const KEYS = ', fair_key, replace_key'
 /**
- * A message is added if its fingerprint and the key of its sender, where it has them, are new. Of one that is not added nothing is remembered: else
- * its sender would take it for stored when it sends it again. $15 is the lock timeout; null: that of the session.
+ * A message is added if its fingerprint and the key of its sender, where it has them, are new. Of
+ * one that is not added nothing is remembered: else its sender would take it for stored when it
+ * sends it again. $15 is the lock timeout; null: that of the session.
  */
 const once = (
   parameters: string,
@@ -130,7 +132,10 @@ export function createAdds(
     }
   }
 
-  /** Passes the messages that meet a lock to the second line. Their answers are promises, which the first line does not wait for. */
+  /**
+   * Passes the messages that meet a lock to the second line. Their answers are promises, which the
+   * first line does not wait for.
+   */
   async function runApart(sent: readonly Sent[]): Promise<Promise<SharedAdded>[]> {
     const answers: Promise<SharedAdded>[] = []
     for (const one of sent) {

@@ -1,6 +1,6 @@
 /**
- * What nodes decide together, each thing once: the first that is asked decides, and the others hear what it decided. Each decision may depend on the one
- * before, whichever node made that.
+ * What nodes decide together, each thing once: the first that is asked decides, and the others hear
+ * what it decided. Each decision may depend on the one before, whichever node made that.
  */
 import { gathered } from './gather.ts'
 import type { Query } from './query.ts'

@@ -1,4 +1,7 @@
-/** How a node connects to PostgreSQL: how long it waits, whether it encrypts, and what each session begins with. */
+/**
+ * How a node connects to PostgreSQL: how long it waits, whether it encrypts, and what each session
+ * begins with.
+ */
 import type { Pool, PoolClient } from 'pg'
 
 const CONNECTIONS_MAX = 10
@@ -6,7 +9,8 @@ const CONNECT_MS = 5_000
 /** A server that hangs is as good as away. */
 const ANSWER_MS = 30_000
 /**
- * The server gives up before the node does. Otherwise it could still store a message after its sender heard that it was not stored.
+ * The server gives up before the node does. Otherwise it could still store a message after its
+ * sender heard that it was not stored.
  * https://www.postgresql.org/docs/current/runtime-config-client.html, statement_timeout
  */
 const STATEMENT_SECONDS = 25
@@ -14,8 +18,9 @@ const STATEMENT_SECONDS = 25
 const KEEP_ALIVE_MS = 60_000
 
 /**
- * A queue is empty one moment and long the next, and statistics follow minutes later: so statements always go by the indexes that are made for them.
- * A shorter limit that an administrator has set stays.
+ * A queue is empty one moment and long the next, and statistics follow minutes later: so statements
+ * always go by the indexes that are made for them. A shorter limit that an administrator has set
+ * stays.
  */
 const SESSION = `SET jit = off; SET enable_seqscan = off; SET enable_hashjoin = off; SET enable_mergejoin = off; SET plan_cache_mode = force_generic_plan;
   SELECT set_config('statement_timeout', '${STATEMENT_SECONDS}s', false)
@@ -40,15 +45,17 @@ export async function createPool(url: string, node: string): Promise<Pool> {
 }
 
 /**
- * The driver checks the certificate in each of these modes, warns that its next release will not, and names the one that stays strict.
- * https://www.npmjs.com/package/pg-connection-string, "SSL"
+ * The driver checks the certificate in each of these modes, warns that its next release will not,
+ * and names the one that stays strict. https://www.npmjs.com/package/pg-connection-string, "SSL"
  */
 function checkedUrl(url: string): string {
   if (url.includes('uselibpqcompat=')) return url
   return url.replace(/([?&]sslmode=)(?:prefer|require|verify-ca)(?=&|$)/, '$1verify-full')
 }
 
-/** A warning, unless the connection is encrypted, stays on this machine, or is meant to be as it is. */
+/**
+ * A warning, unless the connection is encrypted, stays on this machine, or is meant to be as it is.
+ */
 export function encryptionRemark(
   { host, ssl }: Pick<PoolClient, 'host' | 'ssl'>,
   url: string,

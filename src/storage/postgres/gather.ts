@@ -1,11 +1,16 @@
 /**
- * Makes one statement of many calls: those that come while the one before is on its way go together. A server takes a statement for a hundred messages
- * nearly as fast as one for a single message.
+ * Makes one statement of many calls: those that come while the one before is on its way go
+ * together. A server takes a statement for a hundred messages nearly as fast as one for a single
+ * message.
  */
 import { StorageError } from '../errors.ts'
 
 export interface Gathering<Call, Answer> {
-  /** Does all of them or none. @returns the answers in the order of the calls. The next statement does not wait for one that is a promise */
+  /**
+   * Does all of them or none.
+   * @returns the answers in the order of the calls. The next statement does not wait for one that
+   *   is a promise
+   */
   run(calls: readonly Call[]): Promise<readonly (Answer | Promise<Answer>)[]>
   /** A statement has as many calls as weigh no more than this together, and one in any case. */
   readonly weightMax: number

@@ -1,11 +1,17 @@
-/** Each run of a node writes a heartbeat every few seconds. Other nodes deliver what the subscribers of a dead one had. */
+/**
+ * Each run of a node writes a heartbeat every few seconds. Other nodes deliver what the subscribers
+ * of a dead one had.
+ */
 import { failureOf } from '../errors.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import type { Wakes } from './wakes.ts'
 
 const BEAT_MS = 3_000
-/** Without a sign of life, after which a node is dead: well within the shortest usual visibility timeout. */
+/**
+ * Without a sign of life, after which a node is dead: well within the shortest usual visibility
+ * timeout.
+ */
 const DEAD_SECONDS = 9
 /** Of rows of `mpreg.owner`, which are kept for an hour to say who had delivered what. */
 const DEAD = `seen < now() - interval '${DEAD_SECONDS} s'`

@@ -1,8 +1,10 @@
 /**
- * The records of jobs in PostgreSQL. Triggers on the table of messages keep them up to date, in the transaction that changes the message: whichever
- * statement does that, and also if a node of a release without jobs runs it.
+ * The records of jobs in PostgreSQL. Triggers on the table of messages keep them up to date, in the
+ * transaction that changes the message: whichever statement does that, and also if a node of a
+ * release without jobs runs it.
  *
- * The conditions of the triggers are all that other messages pay. They look at the start of the body, where that of a job has a space.
+ * The conditions of the triggers are all that other messages pay. They look at the start of the
+ * body, where that of a job has a space.
  */
 
 /** How the stored text of a job begins. For JSON it equals the `[` of other messages. */
@@ -12,7 +14,10 @@ const isJob = (row: 'NEW' | 'OLD'): string => `starts_with(${row}.body, '${JOB_B
 /** What a job no longer needs once it is not blocked. */
 export const UNBLOCKED = "message = NULL, after = NULL, results = '{}'"
 
-/** A job is `blocked` (it has no message yet), `queued` (its message waits or is in flight), or has `ended`. */
+/**
+ * A job is `blocked` (it has no message yet), `queued` (its message waits or is in flight), or has
+ * `ended`.
+ */
 export const JOB_SCHEMA = `
   CREATE TABLE mpreg.job (
     queue integer NOT NULL REFERENCES mpreg.queue ON DELETE CASCADE, name text COLLATE "C" NOT NULL, state text NOT NULL,

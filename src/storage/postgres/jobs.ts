@@ -1,4 +1,7 @@
-/** What nodes read and change of the records of jobs. Changes that follow from their messages are made by the triggers of job-schema.ts. */
+/**
+ * What nodes read and change of the records of jobs. Changes that follow from their messages are
+ * made by the triggers of job-schema.ts.
+ */
 import { UNBLOCKED } from './job-schema.ts'
 import type { Query } from './query.ts'
 import type { Claim } from './shared-queue-store.ts'
@@ -81,7 +84,10 @@ export class PostgresJobTables {
     return this.#query(sql, [queue, ids])
   }
 
-  /** Stores the result of an attempt, if the consumer has the message. It becomes the outcome when that attempt is acknowledged. */
+  /**
+   * Stores the result of an attempt, if the consumer has the message. It becomes the outcome when
+   * that attempt is acknowledged.
+   */
   async offerResult(queue: number, claim: Claim, result: string): Promise<void> {
     await this.#query(
       `UPDATE mpreg.job j SET result = $5, attempts = m.attempt FROM mpreg.message m
@@ -91,14 +97,21 @@ export class PostgresJobTables {
     )
   }
 
-  /** @param kept of the latest reports. @returns false: the message is no job */
+  /**
+   * @param kept of the latest reports.
+   * @returns false: the message is no job
+   */
   async addProgress(queue: number, id: string, text: string, kept: number): Promise<boolean> {
     const sql = `UPDATE mpreg.job SET progress = progress[greatest(1, cardinality(progress) + 2 - $4::integer):] || $3::text,
         progress_count = progress_count + 1 WHERE queue = $1 AND name = $2 AND state = 'queued' RETURNING name`
     return (await this.#query(sql, [queue, id, text, kept])).length > 0
   }
 
-  /** Removes the message of a job, whoever has it. It locks the message before the record, as the triggers do. @returns false: there is none */
+  /**
+   * Removes the message of a job, whoever has it. It locks the message before the record, as the
+   * triggers do.
+   * @returns false: there is none
+   */
   async cancelQueued(queue: number, id: string, reason: string): Promise<boolean> {
     const cancelled = await this.#query(
       `WITH gone AS (DELETE FROM mpreg.message WHERE queue = $1 AND name = $2 AND died IS NULL
@@ -146,7 +159,10 @@ export class PostgresJobTables {
     await this.#query(sql, [queue, id, JSON.stringify(results)])
   }
 
-  /** @param id null: all. @returns how many were blocked */
+  /**
+   * @param id null: all.
+   * @returns how many were blocked
+   */
   async endBlocked(
     queue: number,
     id: string | null,
@@ -169,7 +185,10 @@ export class PostgresJobTables {
     return counts
   }
 
-  /** Drops the outcomes beyond the limits, in all queues of the cluster. @returns the queues that have blocked jobs or outcomes */
+  /**
+   * Drops the outcomes beyond the limits, in all queues of the cluster.
+   * @returns the queues that have blocked jobs or outcomes
+   */
   tidy({ charactersMax, countMax, seconds }: SharedJobLimits): Promise<readonly SharedJobCounts[]> {
     return this.#query<SharedJobCounts>(
       `WITH mine AS (SELECT number FROM mpreg.queue WHERE cluster = $1),

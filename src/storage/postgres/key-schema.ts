@@ -1,11 +1,14 @@
 /**
- * What the tables have for `fair_key` and `replace_key`, and the functions that need several statements. The last release skips all of it. What is
- * released stays as it is: a function that has to change gets another name.
+ * What the tables have for `fair_key` and `replace_key`, and the functions that need several
+ * statements. The last release skips all of it. What is released stays as it is: a function that
+ * has to change gets another name.
  */
 
 /*
- * A queue is empty one moment and long the next, and the planner has statistics minutes later. Until then it would as soon read a whole queue by another
- * index for each key. So the indexes here begin with `queue + 0`, and have conditions of their own: a statement that is written so fits no other index.
+ * A queue is empty one moment and long the next, and the planner has statistics minutes later.
+ * Until then it would as soon read a whole queue by another index for each key. So the indexes here
+ * begin with `queue + 0`, and have conditions of their own: a statement that is written so fits no
+ * other index.
  */
 /** Messages that are ready, in a fair queue. */
 export const IN_LANE = 'fair_key IS NOT NULL AND coalesce(due, died) IS NULL'
@@ -28,7 +31,10 @@ export const KEY_TABLES = `
 
 /** Timers are late: so much of a rate is made up for. */
 const LATENESS = "interval '20 ms'"
-/** Keys that one call looks at. If limits hold them all, the next call goes on behind them, a moment later. */
+/**
+ * Keys that one call looks at. If limits hold them all, the next call goes on behind them, a moment
+ * later.
+ */
 const KEYS_LOOKED_AT = 1_000
 /** Messages of a key among which it looks for one that does not wait for its `order_key`. */
 const MESSAGES_LOOKED_AT = 100
@@ -90,8 +96,9 @@ const takeOfKey =
   'mpreg.take_of_key(of_queue, this_key, takers[cardinality(taken) + 1], topics, lifetime, node, key_per_second, key_in_flight)'
 
 /**
- * Takes messages of a fair queue, one of each key in turn; arguments and rows are those of the statement in takes.ts. The row of the queue is locked first, and
- * each statement after that sees what the node before has taken: so limits are exact, however many nodes take.
+ * Takes messages of a fair queue, one of each key in turn; arguments and rows are those of the
+ * statement in takes.ts. The row of the queue is locked first, and each statement after that sees
+ * what the node before has taken: so limits are exact, however many nodes take.
  */
 const TAKE_IN_TURN = `
   CREATE FUNCTION mpreg.take_in_turn(

@@ -1,4 +1,6 @@
-/** Statements about the `replace_key` and `fair_key` of messages, besides adding and taking them. */
+/**
+ * Statements about the `replace_key` and `fair_key` of messages, besides adding and taking them.
+ */
 import { IN_LANE, REPLACEABLE, TAKEN_FROM_LANE, UNDELIVERED } from './key-schema.ts'
 import type { Query } from './query.ts'
 import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-queue-store.ts'
@@ -6,8 +8,9 @@ import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-qu
 const AT_ONCE = 1_000
 
 /**
- * Removes messages, unless they were delivered meanwhile. It waits for no lock, so a program that replaces a message in an open transaction delays no node: a message that is
- * locked is being delivered, or being replaced by another sender.
+ * Removes messages, unless they were delivered meanwhile. It waits for no lock, so a program that
+ * replaces a message in an open transaction delays no node: a message that is locked is being
+ * delivered, or being replaced by another sender.
  * @param ids selects them
  */
 export const removing = (ids: string): string => `DELETE FROM mpreg.message WHERE id = ANY (ARRAY(
@@ -31,8 +34,10 @@ const ALL_SUPERSEDED = `SELECT id FROM (SELECT id, row_number() OVER (PARTITION 
   WHERE ${REPLACEABLE}) m WHERE place > 1 LIMIT ${AT_ONCE}`
 
 /**
- * Senders of one key that run at the same time do not see each other's message. Each calls this after its commit, and the later one finds both.
- * @param sent undefined: all keys, for senders that ended in between, and for transactions of programs
+ * Senders of one key that run at the same time do not see each other's message. Each calls this
+ * after its commit, and the later one finds both.
+ * @param sent undefined: all keys, for senders that ended in between, and for transactions of
+ *   programs
  */
 export function removeSuperseded(
   query: Query,
@@ -43,7 +48,9 @@ export function removeSuperseded(
   return query<SharedReplaced>(sql, [sent.queues, sent.keys])
 }
 
-/** Gives the messages of a fair queue a lane that nodes of older releases have added without one. */
+/**
+ * Gives the messages of a fair queue a lane that nodes of older releases have added without one.
+ */
 export async function adoptKeyless(query: Query, queue: number): Promise<void> {
   const sql = `UPDATE mpreg.message SET fair_key = '' WHERE id IN (SELECT id FROM mpreg.message
     WHERE queue = $1 AND due IS NULL AND died IS NULL AND fair_key IS NULL LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED)`

@@ -1,4 +1,7 @@
-/** Pairs of key and value in PostgreSQL. An index takes entries of up to 2,704 bytes, so longer keys have a table of their own. */
+/**
+ * Pairs of key and value in PostgreSQL. An index takes entries of up to 2,704 bytes, so longer keys
+ * have a table of their own.
+ */
 import { hash } from 'node:crypto'
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
 import type { Promised } from '../storage.ts'
@@ -46,7 +49,8 @@ export function createPairTables(query: Query, home: string): Promised<KeyValueS
           `INSERT INTO mpreg.pair VALUES ($1, $2, $3, $4) ON CONFLICT (namespace, key) ${replace}`,
           values,
         )
-      // An index compresses its entries, so the last release could store some long keys with the short ones.
+      // An index compresses its entries, so the last release could store some long keys with the
+      // short ones.
       else
         await query(
           `WITH moved AS (DELETE FROM mpreg.pair WHERE namespace = $1 AND key = $2)

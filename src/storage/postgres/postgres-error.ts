@@ -18,7 +18,8 @@ export function sharedError(error: unknown, place: string): unknown {
 }
 
 /**
- * What the server answered to a statement, by SQLSTATE: https://www.postgresql.org/docs/current/errcodes-appendix.html
+ * What the server answered to a statement, by SQLSTATE:
+ * https://www.postgresql.org/docs/current/errcodes-appendix.html
  * @returns undefined for a mistake of this code
  */
 function troubleOfAnswer(error: Error): Trouble | undefined {

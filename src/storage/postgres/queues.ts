@@ -1,9 +1,11 @@
 /**
- * Queues in PostgreSQL, which several nodes serve. The store alone knows who has a message, until when, and how often it was delivered: so any node can take
- * an acknowledgement, and what a dead node had goes to others.
+ * Queues in PostgreSQL, which several nodes serve. The store alone knows who has a message, until
+ * when, and how often it was delivered: so any node can take an acknowledgement, and what a dead
+ * node had goes to others.
  *
- * A message waits (`due` is null), is delayed (`due`, and no `consumers`), with a consumer (`due`, and `consumers`), or dead (`died`). `consumers` is empty
- * while subscribers of the node `owner` have it.
+ * A message waits (`due` is null), is delayed (`due`, and no `consumers`), with a consumer (`due`,
+ * and `consumers`), or dead (`died`). `consumers` is empty while subscribers of the node `owner`
+ * have it.
  */
 
 import { createAdds } from './adds.ts'
@@ -46,25 +48,37 @@ const SERVED_SECONDS = 600
 /** $1 queue, $2 message, $3 attempt, $4 consumer, $5 owner */
 const CLAIMED = `m.queue = $1 AND m.name = $2 AND m.consumers IS NOT NULL AND m.died IS NULL AND ($3::integer IS NULL OR m.attempt = $3)
   AND CASE WHEN $4::text IS NULL THEN m.consumers = '{}' AND m.owner = $5::text ELSE $4 = ANY (m.consumers) END`
-/** Stands where consumers do, for messages that an operator moves. Of a dead letter it is the `reporter`, until the time in `reported`. */
+/**
+ * Stands where consumers do, for messages that an operator moves. Of a dead letter it is the
+ * `reporter`, until the time in `reported`.
+ */
 const moverOf = (move: string): string => `(operator) ${move}`
 /** A {@link SharedLetter}. */
 const LETTER = `body, reason, detail, attempt AS attempts, to_json(consumers)::text AS consumers, extract(epoch FROM died)::float8 AS "diedAt"`
 /** Dead letters that no operator moves. */
 const FREE_LETTER =
   "died IS NOT NULL AND NOT (coalesce(starts_with(reporter, '(operator) '), false) AND reported > now())"
-/** Exponential, with half of it left to chance so that what failed together does not come back together. */
+/**
+ * Exponential, with half of it left to chance so that what failed together does not come back
+ * together.
+ */
 const BACKOFF = `CASE WHEN (q.config::json->>'retry_backoff_seconds')::float8 > 0 THEN least((q.config::json->>'retry_backoff_max_seconds')::float8,
   (q.config::json->>'retry_backoff_seconds')::float8 * 2 ^ least(m.attempt - 1, 30)) * (0.5 + random() / 2) ELSE 0 END`
 
-/** @param chosen selects `id`, whether it `dies`, why, and after which `wait` it is delivered again otherwise */
+/**
+ * @param chosen selects `id`, whether it `dies`, why, and after which `wait` it is delivered again
+ *   otherwise
+ */
 const failing = (chosen: string): string => `
   UPDATE mpreg.message m SET owner = NULL, died = CASE WHEN f.dies THEN now() END, reason = CASE WHEN f.dies THEN f.reason END,
     detail = CASE WHEN f.dies THEN f.detail END, consumers = CASE WHEN f.dies THEN f.consumers END,
     due = CASE WHEN NOT f.dies AND f.wait > 0 THEN now() + f.wait * interval '1 s' END
   FROM (${chosen}) f WHERE m.id = f.id RETURNING m.queue, m.name AS id, f.dies AS "isDead"`
 
-/** Messages whose time is over, of each queue. @param which of them */
+/**
+ * Messages whose time is over, of each queue.
+ * @param which of them
+ */
 const overdue = (which: string): string => `mpreg.queue q CROSS JOIN LATERAL (
   SELECT id, attempt, deliveries_max, consumers FROM mpreg.message WHERE queue = q.number AND due <= now() AND ${which}
   LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED) m`
@@ -84,8 +98,8 @@ export type SharedQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTabl
 export class PostgresQueueTables {
   readonly add: ReturnType<typeof createAdds>
   /**
-   * What the nodes have decided: the first that is asked of a key decides, and for a minute the others hear what it decided. The decisions of a group of keys
-   * depend on one another.
+   * What the nodes have decided: the first that is asked of a key decides, and for a minute the
+   * others hear what it decided. The decisions of a group of keys depend on one another.
    */
   readonly choose: ReturnType<typeof createChoices>
   readonly take: Takes['take']
@@ -152,7 +166,10 @@ export class PostgresQueueTables {
     return heldKeys(this.#deps.query, queue, limits, max)
   }
 
-  /** The queues of the cluster, in the order they were made. @param queue only this one */
+  /**
+   * The queues of the cluster, in the order they were made.
+   * @param queue only this one
+   */
   async list(queue?: number): Promise<readonly SharedQueueState[]> {
     const found = await this.#deps.query<SharedQueueState>(
       `SELECT number, id::text AS id, name, config, paused AS "isPaused", routes::text AS routes, shares::text AS shares, taken AS "inFlight", delayed,
@@ -227,7 +244,10 @@ export class PostgresQueueTables {
     return this.#isOne(sql, [queue, name, dueMs])
   }
 
-  /** The message of that time is sent. Does nothing when another node said so. @param nextMs undefined: there is no other time */
+  /**
+   * The message of that time is sent. Does nothing when another node said so.
+   * @param nextMs undefined: there is no other time
+   */
   async advance(
     queue: number,
     name: string,
@@ -254,7 +274,11 @@ export class PostgresQueueTables {
     return this.#remove([queue, claim])
   }
 
-  /** The consumer has more time from now on, and never less than it had. @param seconds undefined: as for its delivery. @returns false: it has it no more */
+  /**
+   * The consumer has more time from now on, and never less than it had.
+   * @param seconds undefined: as for its delivery.
+   * @returns false: it has it no more
+   */
   extend(queue: number, claim: Claim, seconds: number | undefined): Promise<boolean> {
     return this.#isOne(
       `UPDATE mpreg.message m
@@ -273,7 +297,10 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Notes how far a consumer is, until the message is acknowledged or returns. @returns false: it has it no more */
+  /**
+   * Notes how far a consumer is, until the message is acknowledged or returns.
+   * @returns false: it has it no more
+   */
   note(queue: number, claim: Claim, consumer: string, progress: string): Promise<boolean> {
     return this.#isOne(
       `UPDATE mpreg.message m SET progress = $7::text, reporter = $6::text, reported = clock_timestamp() WHERE ${CLAIMED} RETURNING m.id`,
@@ -327,7 +354,10 @@ export class PostgresQueueTables {
     return { failed, ready: [...new Set(ready.map(({ queue }) => queue))] }
   }
 
-  /** Removes messages that wait longer than they may. @returns how many */
+  /**
+   * Removes messages that wait longer than they may.
+   * @returns how many
+   */
   async expire(queue: number, lifetimeSeconds: number): Promise<number> {
     const sql = `DELETE FROM mpreg.message WHERE id IN (SELECT id FROM mpreg.message WHERE queue = $1 AND ${WAITING}
         AND sent <= now() - $2::float8 * interval '1 s' LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED) RETURNING id`
@@ -346,7 +376,11 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Removes all that waits, delayed or not. @param sentUntil Unix seconds; undefined: whenever it was sent. @returns how many */
+  /**
+   * Removes all that waits, delayed or not.
+   * @param sentUntil Unix seconds; undefined: whenever it was sent.
+   * @returns how many
+   */
   async purge(queue: number, sentUntil?: number): Promise<number> {
     let purged = 0
     for (const which of [WAITING, 'due IS NOT NULL AND consumers IS NULL']) {
@@ -363,7 +397,11 @@ export class PostgresQueueTables {
     return purged
   }
 
-  /** The one that died first comes first. @param max null: all. @param messageIds undefined: any */
+  /**
+   * The one that died first comes first.
+   * @param max null: all.
+   * @param messageIds undefined: any
+   */
   letters(
     queue: number,
     max: number | null,
@@ -410,7 +448,10 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Ends {@link reserveLetters}. @param isRemoved false: they are dead letters as before */
+  /**
+   * Ends {@link reserveLetters}.
+   * @param isRemoved false: they are dead letters as before
+   */
   async settleLetters(
     queue: number,
     move: string,
@@ -446,7 +487,10 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Removes messages that wait, delayed or not. @returns how many did */
+  /**
+   * Removes messages that wait, delayed or not.
+   * @returns how many did
+   */
   async removeWaiting(queue: number, messageIds: readonly string[]): Promise<number> {
     const sql = `DELETE FROM mpreg.message WHERE queue = $1 AND name = ANY ($2::text[]) AND died IS NULL AND consumers IS NULL
       RETURNING id`
@@ -454,7 +498,8 @@ export class PostgresQueueTables {
   }
 
   /**
-   * Reserves messages that wait for a move, for a while: as if a consumer had them, also those of a paused queue.
+   * Reserves messages that wait for a move, for a while: as if a consumer had them, also those of a
+   * paused queue.
    * @returns their bodies, in the order of delivery
    */
   async reserve(
@@ -474,7 +519,10 @@ export class PostgresQueueTables {
     return found.map(({ body }) => body)
   }
 
-  /** What {@link reserve} has reserved for a move that has not settled it, for a while longer. @returns as that */
+  /**
+   * What {@link reserve} has reserved for a move that has not settled it, for a while longer.
+   * @returns as that
+   */
   async reservedFor(queue: number, move: string, seconds: number): Promise<readonly string[]> {
     const found = await this.#deps.query<{ body: string }>(
       `WITH reserved AS (UPDATE mpreg.message SET due = now() + $3::float8 * interval '1 s'
@@ -485,7 +533,10 @@ export class PostgresQueueTables {
     return found.map(({ body }) => body)
   }
 
-  /** Ends {@link reserve}. @param isRemoved false: they wait again */
+  /**
+   * Ends {@link reserve}.
+   * @param isRemoved false: they wait again
+   */
   async settleReserved(
     queue: number,
     move: string,
@@ -501,14 +552,21 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Drops the oldest. @returns how many */
+  /**
+   * Drops the oldest.
+   * @returns how many
+   */
   async trimLetters(queue: number, kept: number): Promise<number> {
     const sql = `DELETE FROM mpreg.message WHERE id IN (SELECT id FROM mpreg.message WHERE queue = $1 AND died IS NOT NULL
         ORDER BY died DESC, id DESC OFFSET $2 FOR UPDATE SKIP LOCKED) RETURNING id`
     return (await this.#deps.query(sql, [queue, kept])).length
   }
 
-  /** Dead letters become messages again, as if newly sent, but replace none. @param messageIds undefined: all. @returns how many */
+  /**
+   * Dead letters become messages again, as if newly sent, but replace none.
+   * @param messageIds undefined: all.
+   * @returns how many
+   */
   async redrive(
     queue: number,
     max: number,
@@ -535,7 +593,10 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Adds what this node has delivered since it last did. @returns who was served in the last hour by any node, and who has messages now */
+  /**
+   * Adds what this node has delivered since it last did.
+   * @returns who was served in the last hour by any node, and who has messages now
+   */
   async served(deliveries: readonly SharedDeliveries[]): Promise<readonly SharedService[]> {
     if (deliveries.length > 0) {
       await this.#deps.query(

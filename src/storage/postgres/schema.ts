@@ -1,4 +1,7 @@
-/** The tables in PostgreSQL, in a schema of their own. A change is a further entry of {@link FORMATS}; one that is released stays as it is. */
+/**
+ * The tables in PostgreSQL, in a schema of their own. A change is a further entry of
+ * {@link FORMATS}; one that is released stays as it is.
+ */
 
 import type { PoolClient } from 'pg'
 import { StorageError } from '../errors.ts'
@@ -59,7 +62,8 @@ const FORMATS: readonly string[] = [
 ]
 
 /**
- * Tables that the last release does not know and skips, so that it can still open the database. They have no format, and are made where they are missing.
+ * Tables that the last release does not know and skips, so that it can still open the database.
+ * They have no format, and are made where they are missing.
  */
 const ADDITIONS: Readonly<Record<string, string>> = {
   // Of keys that are too long for an index: `hash` stands for the key there.
@@ -77,7 +81,10 @@ const SCHEMA_LOCK = 0x4d505247
 /** Large tables take their time. */
 const MIGRATION_MS = 24 * 60 * 60 * 1_000
 
-/** Makes the tables, or brings them up to date. @throws StorageError for those of a newer release */
+/**
+ * Makes the tables, or brings them up to date.
+ * @throws StorageError for those of a newer release
+ */
 export async function bringUpToDate(client: PoolClient, where: string): Promise<void> {
   const run = async (text: string, values: unknown[] = []) =>
     (await client.query<Record<string, unknown>>({ text, values, query_timeout: MIGRATION_MS }))

@@ -65,7 +65,9 @@ export interface SharedAdded {
   readonly isNew: boolean
   /** It was sent before under the same key. */
   readonly isRepeated?: boolean
-  /** Nothing was added: another message has its id, or it had to replace a message and found none. */
+  /**
+   * Nothing was added: another message has its id, or it had to replace a message and found none.
+   */
   readonly isTaken?: boolean
 }
 
@@ -98,7 +100,10 @@ export interface SharedRequest {
   readonly topics: readonly string[] | null
   /** Older ones are passed over; null: none is too old. The same for all requests of a queue. */
   readonly lifetimeSeconds: number | null
-  /** So many messages, spread evenly, however many nodes take them; null: any number. The same for all requests of a queue. */
+  /**
+   * So many messages, spread evenly, however many nodes take them; null: any number. The same for
+   * all requests of a queue.
+   */
   readonly perSecond: number | null
   /** Of a queue whose keys take turns. The same for all requests of a queue. */
   readonly keyLimits?: SharedKeyLimits | undefined

@@ -1,5 +1,6 @@
 /**
- * Storage in PostgreSQL, for nodes on several machines: each has keys and logs of its own there, and the queues of their cluster in common.
+ * Storage in PostgreSQL, for nodes on several machines: each has keys and logs of its own there,
+ * and the queues of their cluster in common.
  */
 import { randomUUID } from 'node:crypto'
 import type { Pool } from 'pg'
@@ -108,7 +109,10 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
   }
 }
 
-/** Creates the tables, or brings those of an earlier release up to date. @returns what the node should log */
+/**
+ * Creates the tables, or brings those of an earlier release up to date.
+ * @returns what the node should log
+ */
 async function prepareDatabase(pool: Pool, url: string, place: string): Promise<StorageRemark[]> {
   const client = await pool.connect()
   try {

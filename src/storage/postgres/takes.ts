@@ -1,9 +1,10 @@
 /**
- * How nodes take messages of a queue: what no other node is taking at this moment (`SKIP LOCKED`), so that none waits for another. Consumers that ask at
- * the same time get theirs by one statement.
+ * How nodes take messages of a queue: what no other node is taking at this moment (`SKIP LOCKED`),
+ * so that none waits for another. Consumers that ask at the same time get theirs by one statement.
  *
- * Of the messages of a key only the first is taken, when the one before has come to its end. Should two nodes begin two of them at the same moment, the
- * database refuses the second (index `message_turn`), and that node asks again.
+ * Of the messages of a key only the first is taken, when the one before has come to its end. Should
+ * two nodes begin two of them at the same moment, the database refuses the second (index
+ * `message_turn`), and that node asks again.
  */
 import { gathered } from './gather.ts'
 import type { Query } from './query.ts'
@@ -125,7 +126,8 @@ function takes(found: readonly Row[], start: number, end: number): SharedTakes {
 }
 
 /**
- * $1 queue, $2 most of them, $3 a consumer for each or null, $4 topics, $5 lifetime, $6 owner, $7 messages a second
+ * $1 queue, $2 most of them, $3 a consumer for each or null, $4 topics, $5 lifetime, $6 owner, $7
+ * messages a second
  * @param hasKeys many messages may have to wait for their key: only the first are looked at
  */
 function taking(hasKeys: boolean, isPaced: boolean): string {
@@ -159,7 +161,10 @@ function taking(hasKeys: boolean, isPaced: boolean): string {
     FROM pace LEFT JOIN taken ON true ORDER BY place`
 }
 
-/** A pattern of topics as a regular expression over topics with a dot at the end; `matchesTopicGlob` says what patterns mean. */
+/**
+ * A pattern of topics as a regular expression over topics with a dot at the end; `matchesTopicGlob`
+ * says what patterns mean.
+ */
 function topicExpression(pattern: string): string {
   const exactly = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
   if (!pattern.includes('.') && pattern !== '#')

@@ -1,17 +1,20 @@
 /**
- * The function by which a program adds a message within a transaction of its own. It runs with the rights of its owner, so the user of the program needs no
- * rights on the tables. As everything in key-schema.ts, it stays as it is once it is released.
+ * The function by which a program adds a message within a transaction of its own. It runs with the
+ * rights of its owner, so the user of the program needs no rights on the tables. As everything in
+ * key-schema.ts, it stays as it is once it is released.
  */
 import { JOB_BODY_START } from './job-schema.ts'
 import { idsOfKeys, removing } from './keys.ts'
 import { CHANNEL } from './wakes.ts'
 
 /**
- * Takes the id of a queue and a {@link SharedMessage}. Returns null if the database has no such queue, and otherwise the id of the message, with
- * `outcome` `added`, `repeated` (its sender has sent it before, or the queue knows the job), `duplicate` (its content was sent before) or `id_taken`. It raises no error of its own,
- * which would end the transaction of the program.
+ * Takes the id of a queue and a {@link SharedMessage}. Returns null if the database has no such
+ * queue, and otherwise the id of the message, with `outcome` `added`, `repeated` (its sender has
+ * sent it before, or the queue knows the job), `duplicate` (its content was sent before) or
+ * `id_taken`. It raises no error of its own, which would end the transaction of the program.
  *
- * Times count from the call, for `now()` is the beginning of the transaction. The server sends the notification when the transaction commits.
+ * Times count from the call, for `now()` is the beginning of the transaction. The server sends the
+ * notification when the transaction commits.
  */
 export const SEND_FUNCTION = `
   CREATE FUNCTION mpreg.send_prepared(queue_id uuid, prepared json) RETURNS json LANGUAGE plpgsql SECURITY DEFINER

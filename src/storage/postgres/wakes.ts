@@ -1,6 +1,7 @@
 /**
- * Nodes notify one another that a queue has something for consumers who wait, over `LISTEN` and `NOTIFY`. One that misses it, for its connection is being
- * replaced, finds out when it next looks at its queues.
+ * Nodes notify one another that a queue has something for consumers who wait, over `LISTEN` and
+ * `NOTIFY`. One that misses it, for its connection is being replaced, finds out when it next looks
+ * at its queues.
  */
 import type { PoolClient } from 'pg'
 
@@ -19,9 +20,15 @@ export type Wakes = ReturnType<typeof createWakes>
 export const CHANNEL = 'mpreg_wake'
 /** Between two messages: the server hands each to all nodes. */
 const INTERVAL_MS = 20
-/** The server takes less than 8,000 bytes at once. https://www.postgresql.org/docs/current/sql-notify.html */
+/**
+ * The server takes less than 8,000 bytes at once.
+ * https://www.postgresql.org/docs/current/sql-notify.html
+ */
 const QUEUES_AT_ONCE = 500
-/** Firewalls forget a connection without telling its ends: then nothing is heard on it, and it never breaks. */
+/**
+ * Firewalls forget a connection without telling its ends: then nothing is heard on it, and it never
+ * breaks.
+ */
 const CHECK_MS = 5_000
 
 export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: WakesDeps) {
@@ -58,7 +65,11 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
     broken.release(true)
   }
 
-  /** Listens, unless it does. A beat and a check may ask at the same time: one connection serves both. @throws whatever keeps it from that */
+  /**
+   * Listens, unless it does. A beat and a check may ask at the same time: one connection serves
+   * both.
+   * @throws whatever keeps it from that
+   */
   async function listen(): Promise<void> {
     if (client !== undefined || isClosed) return
     connecting ??= open().finally(() => {
@@ -84,7 +95,10 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
 
   return {
     listen,
-    /** Asks the server something on the connection that listens, and replaces it if no answer comes. Never rejects. */
+    /**
+     * Asks the server something on the connection that listens, and replaces it if no answer comes.
+     * Never rejects.
+     */
     async check(): Promise<void> {
       const checked = client
       if (checked === undefined || isChecking) return

@@ -1,5 +1,6 @@
 /**
- * Records that prove that none of them was changed, removed or put elsewhere. Each has a number, and a hash over itself and the hash of the one before.
+ * Records that prove that none of them was changed, removed or put elsewhere. Each has a number,
+ * and a hash over itself and the hash of the one before.
  */
 import crypto from 'node:crypto'
 

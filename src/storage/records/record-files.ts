@@ -1,4 +1,6 @@
-/** Chained records in files that are only ever appended to: one a day, with a line for each record. */
+/**
+ * Chained records in files that are only ever appended to: one a day, with a line for each record.
+ */
 import { constants } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, readFile, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -47,7 +49,10 @@ export async function openRecordFiles(directory: string) {
     return file
   }
 
-  /** The order of files is that of records, also when the clock goes back: then they stand in the file of a later day. */
+  /**
+   * The order of files is that of records, also when the clock goes back: then they stand in the
+   * file of a later day.
+   */
   function nameFor({ record: { at } }: Waiting, earliest = latestName): string {
     const name = dayFile(at)
     return name > earliest ? name : earliest
@@ -79,7 +84,10 @@ export async function openRecordFiles(directory: string) {
     writing = undefined
   }
 
-  /** Resolves when the record is on disk. Records that wait for the disk are written together. @throws Error with the cause (by way of the promise) */
+  /**
+   * Resolves when the record is on disk. Records that wait for the disk are written together.
+   * @throws Error with the cause (by way of the promise)
+   */
   function append(record: DatedRecord): Promise<ChainedRecord> {
     return new Promise((resolve, reject) => {
       waiting.push({ record, resolve, reject })
@@ -91,12 +99,21 @@ export async function openRecordFiles(directory: string) {
     directory,
     /** The latest record when the files were opened; undefined: there was none. */
     latest: found.latest,
-    /** What stood at the end of the latest file and is no record: the process ended while it was written. */
+    /**
+     * What stood at the end of the latest file and is no record: the process ended while it was
+     * written.
+     */
     torn: found.torn,
     append,
-    /** The latest first, of those from `since` on, Unix seconds. Lines that are no record are left out. */
+    /**
+     * The latest first, of those from `since` on, Unix seconds. Lines that are no record are left
+     * out.
+     */
     read: (since: number, until: number) => latestFirst(directory, since, until),
-    /** Removes the files of days before that of `until`, and records that. @returns how many */
+    /**
+     * Removes the files of days before that of `until`, and records that.
+     * @returns how many
+     */
     async forget(until: number, record: DatedRecord): Promise<number> {
       const old = (await dayFiles(directory)).filter((name) => name < dayFile(until))
       const last = old.at(-1)
@@ -179,7 +196,10 @@ async function latestIn(directory: string): Promise<{
   return { latest: undefined, torn, end: CHAIN_START }
 }
 
-/** Number and hash of the latest record, as they were noted; undefined: that is missing, or was changed. */
+/**
+ * Number and hash of the latest record, as they were noted; undefined: that is missing, or was
+ * changed.
+ */
 export async function notedEnd(directory: string): Promise<ChainEnd | undefined> {
   try {
     const end = JSON.parse(await readFile(join(directory, END_FILE), 'utf8')) as ChainEnd
@@ -189,7 +209,10 @@ export async function notedEnd(directory: string): Promise<ChainEnd | undefined>
   }
 }
 
-/** In place and in one write: there is no moment without it. If that fails, the file says what was the end a moment ago. */
+/**
+ * In place and in one write: there is no moment without it. If that fails, the file says what was
+ * the end a moment ago.
+ */
 async function noteEnd(file: FileHandle, { hash, no }: ChainEnd): Promise<void> {
   try {
     await file.write(`${JSON.stringify({ no, hash }).padEnd(END_BYTES - 1)}\n`, 0)

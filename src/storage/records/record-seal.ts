@@ -1,4 +1,6 @@
-/** One hash for chained records that follow one another, and proofs that a record is one of them. */
+/**
+ * One hash for chained records that follow one another, and proofs that a record is one of them.
+ */
 import crypto from 'node:crypto'
 import { type MerkleProof, MerkleTree, type Sha256, verifyMerkleProof } from '../../base/index.ts'
 import type { ChainedRecord } from './record-chain.ts'
@@ -22,7 +24,10 @@ export function recordProof(records: readonly ChainedRecord[], no: number): Merk
   return treeOf(records).proof(records.findIndex((record) => record.no === no))
 }
 
-/** Whether a record is among those of a seal. @param proof as somebody has sent it */
+/**
+ * Whether a record is among those of a seal.
+ * @param proof as somebody has sent it
+ */
 export function isSealed(
   { hash }: ChainedRecord,
   proof: unknown,

@@ -1,4 +1,6 @@
-/** Reads all chained records of a directory, and finds out whether they are those that were written. */
+/**
+ * Reads all chained records of a directory, and finds out whether they are those that were written.
+ */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ChainEnd, ChainedRecord } from './record-chain.ts'
@@ -22,7 +24,9 @@ export interface VerifiedRecords {
   readonly count: number
   readonly first: ChainedRecord | undefined
   readonly last: ChainedRecord | undefined
-  /** One sentence each, with file and line; empty: nothing was changed, removed or put elsewhere. */
+  /**
+   * One sentence each, with file and line; empty: nothing was changed, removed or put elsewhere.
+   */
   readonly problems: readonly string[]
 }
 
@@ -62,7 +66,10 @@ export async function verifyRecords(directory: string): Promise<VerifiedRecords>
   return { count, first, last, problems }
 }
 
-/** @param end as the node has noted it. @param isExplained whether that record was found, or a problem before it is reported */
+/**
+ * @param end as the node has noted it.
+ * @param isExplained whether that record was found, or a problem before it is reported
+ */
 function endProblem(
   end: ChainEnd | undefined,
   last: ChainedRecord | undefined,

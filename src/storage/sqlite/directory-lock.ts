@@ -1,6 +1,6 @@
 /**
- * One node a directory. The lock is that of a small database beside the others: the system gives it up when the process ends, however it ends, and
- * whoever comes too late can still read who has it.
+ * One node a directory. The lock is that of a small database beside the others: the system gives it
+ * up when the process ends, however it ends, and whoever comes too late can still read who has it.
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -11,7 +11,10 @@ import { isBusy, storageError } from './sqlite-error.ts'
 
 const LOCK_FILE = 'node.lock'
 
-/** @param remedy what to do where there can be none. @throws StorageError */
+/**
+ * @param remedy what to do where there can be none.
+ * @throws StorageError
+ */
 export function makeDirectory(directory: string, remedy: string): void {
   try {
     makeFolders(directory)
@@ -20,7 +23,10 @@ export function makeDirectory(directory: string, remedy: string): void {
   }
 }
 
-/** One by one: where none can be made, as below /proc, Node.js would try for ever to make all of them. */
+/**
+ * One by one: where none can be made, as below /proc, Node.js would try for ever to make all of
+ * them.
+ */
 function makeFolders(path: string): void {
   if (existsSync(path)) {
     if (!statSync(path).isDirectory()) throw new Error(`${path} is a file`)

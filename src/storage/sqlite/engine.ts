@@ -1,4 +1,7 @@
-/** The stores in one SQLite file, as the thread sees them that has the file open. Each group of calls is one transaction. */
+/**
+ * The stores in one SQLite file, as the thread sees them that has the file open. Each group of
+ * calls is one transaction.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { answerOf, type Call } from '../calls.ts'
@@ -30,11 +33,17 @@ export interface SqliteOptions {
   readonly synchronous: Synchronous
   /** False: a rollback journal instead, which is slower. */
   readonly writeAheadLog: boolean
-  /** Of the file; it stays below the free space of the disk in any case. Default: there is no other limit. */
+  /**
+   * Of the file; it stays below the free space of the disk in any case. Default: there is no other
+   * limit.
+   */
   readonly bytesMax?: number | undefined
 }
 
-/** A backup, or another tool that has the file open, may hold a lock at this moment. https://www.sqlite.org/c3ref/busy_timeout.html */
+/**
+ * A backup, or another tool that has the file open, may hold a lock at this moment.
+ * https://www.sqlite.org/c3ref/busy_timeout.html
+ */
 const PATIENCE_MS = 5_000
 /** By the number that SQLite gives them. */
 const LEVELS: readonly Synchronous[] = ['OFF', 'NORMAL', 'FULL', 'EXTRA']
@@ -48,7 +57,9 @@ export interface OpenedFile {
 export type Engine = ReturnType<typeof openEngine>
 export type Answer = Outcome<unknown>
 
-/** That a message was handed out need not outlive a power cut: it is not worth waiting for the disk. */
+/**
+ * That a message was handed out need not outlive a power cut: it is not worth waiting for the disk.
+ */
 const LIGHT: ReadonlySet<string> = new Set([
   'take',
   'bodies',
@@ -75,7 +86,10 @@ function isPlainlyNew(call: Call): boolean {
   return isNew(call) && (call[3] as NewMessage).replaceable?.mustReplace !== true
 }
 
-/** A message that finds none to replace has written nothing, so the other calls of its transaction go on. */
+/**
+ * A message that finds none to replace has written nothing, so the other calls of its transaction
+ * go on.
+ */
 function answerWithin(stores: Stores, call: Call): Answer {
   try {
     return { value: answerOf(stores, call) }
@@ -116,8 +130,9 @@ export function openEngine(options: SqliteOptions) {
   }
 
   /**
-   * A call that fails must not undo others, so new messages are stored one by one. In a full file the first one that finds no room is the last one
-   * that is tried: consumers, who make room, wait for as few transactions as possible.
+   * A call that fails must not undo others, so new messages are stored one by one. In a full file
+   * the first one that finds no room is the last one that is tried: consumers, who make room, wait
+   * for as few transactions as possible.
    */
   function apart(calls: readonly Call[]): Answer[] {
     const others = calls.filter((call) => !isNew(call))
@@ -198,7 +213,10 @@ export function openEngine(options: SqliteOptions) {
   }
 }
 
-/** Locks the directory, repairs the file if it is damaged, and prepares its tables. @throws StorageError */
+/**
+ * Locks the directory, repairs the file if it is damaged, and prepares its tables.
+ * @throws StorageError
+ */
 function openFile(options: SqliteOptions) {
   const { directory, filename, node } = options
   let path = join(directory, filename)

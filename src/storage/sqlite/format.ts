@@ -1,8 +1,9 @@
 /**
  * The format of the file, and how one of an earlier format becomes one of today.
  *
- * The file's own header says what it is: `application_id` that it is ours, `user_version` its format. A format never changes once it is
- * released: a change is a further entry of {@link FORMATS}.
+ * The file's own header says what it is: `application_id` that it is ours, `user_version` its
+ * format. A format never changes once it is released: a change is a further entry of
+ * {@link FORMATS}.
  */
 
 import type { DatabaseSync } from 'node:sqlite'
@@ -12,7 +13,10 @@ import { StorageError } from '../errors.ts'
 /** Turns the format before into this one. */
 export type Migration = (db: DatabaseSync) => void
 
-/** "MPRG". @internal */
+/**
+ * "MPRG".
+ * @internal
+ */
 export const APPLICATION_ID = 0x4d505247
 
 /** @internal */
@@ -48,7 +52,8 @@ export const FORMATS: readonly Migration[] = [
 ]
 
 /**
- * Makes an empty file one of ours, and brings one of an earlier format up to date, after a copy of it was put beside it.
+ * Makes an empty file one of ours, and brings one of an earlier format up to date, after a copy of
+ * it was put beside it.
  * @throws StorageError for a file of others, or of a newer format
  */
 export function bringUpToDate(
@@ -72,7 +77,10 @@ export function bringUpToDate(
   }
 }
 
-/** The format of a database that is used as it is. @throws StorageError when it is of others, or has another format */
+/**
+ * The format of a database that is used as it is.
+ * @throws StorageError when it is of others, or has another format
+ */
 export function checkFormat(db: DatabaseSync, path: string): number {
   const format = formatOf(db, path)
   if (format > FORMATS.length) throw newer(path, format, FORMATS.length)
@@ -85,7 +93,11 @@ export function checkFormat(db: DatabaseSync, path: string): number {
   )
 }
 
-/** Damage of an index shows when the node starts, and not when a queue needs it. That of the messages is read to count them. @throws whatever SQLite reports */
+/**
+ * Damage of an index shows when the node starts, and not when a queue needs it. That of the
+ * messages is read to count them.
+ * @throws whatever SQLite reports
+ */
 export function readIndexes(db: DatabaseSync): void {
   db.exec(`
     SELECT count(*) FROM queue INDEXED BY sqlite_autoindex_queue_1;

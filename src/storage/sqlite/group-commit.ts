@@ -1,8 +1,10 @@
 /**
- * Calls on their way to the thread that has the file. Those that gather while a transaction runs share the next one, which makes them faster by an
- * order of magnitude; each is answered when that is committed.
+ * Calls on their way to the thread that has the file. Those that gather while a transaction runs
+ * share the next one, which makes them faster by an order of magnitude; each is answered when that
+ * is committed.
  *
- * Callers rely on this: the calls of one callback and of its microtasks share a transaction, unless one of them blocks or fails.
+ * Callers rely on this: the calls of one callback and of its microtasks share a transaction, unless
+ * one of them blocks or fails.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import type { Call } from '../calls.ts'
@@ -135,11 +137,15 @@ export class GroupCommit {
     } else this.#patience ??= setTimeout(() => this.#endPatience(), PATIENCE_MS)
   }
 
-  /** A turn that reads many long messages takes milliseconds. The thread stores the first ones meanwhile. */
+  /**
+   * A turn that reads many long messages takes milliseconds. The thread stores the first ones
+   * meanwhile.
+   */
   #scheduleWithinTurn(): void {
     if (this.#isScheduledWithinTurn) return
     this.#isScheduledWithinTurn = true
-    // A tick that a microtask asks for runs after all microtasks, which may add calls to the transaction.
+    // A tick that a microtask asks for runs after all microtasks, which may add calls to the
+    // transaction.
     queueMicrotask(() => process.nextTick(() => this.#postWithinTurn()))
   }
 
@@ -179,7 +185,8 @@ export class GroupCommit {
     const answers = unpackAnswers(packed)
     const group = this.#running ?? []
     this.#running = undefined
-    // The thread goes on while this one hands out the answers; after its first one there may be no thread to go on.
+    // The thread goes on while this one hands out the answers; after its first one there may be no
+    // thread to go on.
     if (this.#isUrgent && group[0]?.asked !== 'open') this.#postNext()
     for (const [index, { reject, resolve }] of group.entries()) {
       const answer = answers[index] as PostedAnswer

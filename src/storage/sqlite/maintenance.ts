@@ -1,4 +1,7 @@
-/** What an operator does with the database of a node. Reading and copying also work while the node runs. */
+/**
+ * What an operator does with the database of a node. Reading and copying also work while the node
+ * runs.
+ */
 import { existsSync, renameSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
@@ -24,7 +27,10 @@ const QUEUES = `SELECT name, (SELECT count(*) FROM message WHERE queue = number)
 const ENTRIES = `SELECT namespace, count(*) AS count FROM pair GROUP BY namespace
   UNION ALL SELECT name, next - first FROM log WHERE next > first ORDER BY namespace`
 
-/** What SQLite finds in order may have a changed byte in a text. Most texts are JSON, and messages a line of it with their payload below. */
+/**
+ * What SQLite finds in order may have a changed byte in a text. Most texts are JSON, and messages a
+ * line of it with their payload below.
+ */
 const intact = (
   text: string,
 ): string => `CASE WHEN ${text} NOT GLOB '[[{]*' THEN 1 WHEN instr(${text}, char(10)) = 0 THEN json_valid(${text})
@@ -66,7 +72,11 @@ function diskReport(folder: string) {
   return { path: diskOf(folder), bytes, free_bytes: freeBytes, kept_free_bytes: keptFreeBytes }
 }
 
-/** Reads all of it. @returns what is wrong. @throws StorageError when it can not even be opened */
+/**
+ * Reads all of it.
+ * @returns what is wrong.
+ * @throws StorageError when it can not even be opened
+ */
 export function verifyDatabase(path: string): string[] {
   return reading(path, (db, gap) => {
     checkFormat(db, path)
@@ -99,7 +109,10 @@ function damagedTexts(db: DatabaseSync): string[] {
   return damaged.map(({ place }) => `${place} is no JSON any more: nodes leave it out`)
 }
 
-/** @returns what was done, for people; undefined: there is nothing to repair. @throws StorageError */
+/**
+ * @returns what was done, for people; undefined: there is nothing to repair.
+ * @throws StorageError
+ */
 export function mendDatabase(path: string): string | undefined {
   checkExists(path)
   return locked(path, () =>
@@ -120,8 +133,9 @@ function damageIn(journal: string): string[] {
 }
 
 /**
- * Copies it as it is at one moment, without its journals: a copy of them would have forgotten what was promised since. It may also be the ledger of a node, a
- * file of its own. @throws StorageError
+ * Copies it as it is at one moment, without its journals: a copy of them would have forgotten what
+ * was promised since. It may also be the ledger of a node, a file of its own.
+ * @throws StorageError
  */
 export function copyDatabase(path: string, target: string): void {
   if (existsSync(target))
@@ -142,7 +156,8 @@ function isLedger(db: DatabaseSync): boolean {
 /**
  * Puts a copy in the place of a node's database, or where there is none yet.
  * @param isForced also where there is one, which is then kept beside it
- * @returns where that is. @throws StorageError
+ * @returns where that is.
+ * @throws StorageError
  */
 export function restoreDatabase(
   source: string,
@@ -195,7 +210,11 @@ function backupError(error: unknown, path: string): unknown {
     : new StorageError(code, `${path} ${remedy}`, { cause: error })
 }
 
-/** Gives space back to the disk. @returns bytes before and after. @throws StorageError */
+/**
+ * Gives space back to the disk.
+ * @returns bytes before and after.
+ * @throws StorageError
+ */
 export function compactDatabase(path: string): { readonly before: number; readonly after: number } {
   checkExists(path)
   return locked(path, () => {
@@ -235,7 +254,8 @@ function reading<T>(path: string, read: (db: DatabaseSync, gap: string | undefin
   checkExists(path)
   try {
     const gap = walDamage(path)
-    // A connection that may write removes the log when it closes, and the node could not report the loss.
+    // A connection that may write removes the log when it closes, and the node could not report the
+    // loss.
     const readOnly = gap !== undefined
     return withDatabase(path, (db) => read(db, gap), { readOnly, timeout: PATIENCE_MS })
   } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * `node:sqlite`, loaded without the ExperimentalWarning that Node.js 22 prints for it in each thread. The operator can do nothing about that
- * warning. Import the class from here; a static import of the module would also end Node.js 18 and 20 before node-version.ts can say why.
+ * `node:sqlite`, loaded without the ExperimentalWarning that Node.js 22 prints for it in each
+ * thread. The operator can do nothing about that warning. Import the class from here; a static
+ * import of the module would also end Node.js 18 and 20 before node-version.ts can say why.
  */
 import type * as Sqlite from 'node:sqlite'
 

@@ -1,6 +1,8 @@
 /**
- * Calls and answers on their way between threads. What is posted is cloned, and that takes many times as long for objects, or for a typed array, as
- * for one flat list of numbers and texts. So the frequent ones, new messages and removals, become such values after a number that says what follows.
+ * Calls and answers on their way between threads. What is posted is cloned, and that takes many
+ * times as long for objects, or for a typed array, as for one flat list of numbers and texts. So
+ * the frequent ones, new messages and removals, become such values after a number that says what
+ * follows.
  */
 import type { Call } from '../calls.ts'
 import type { Failure } from '../errors.ts'

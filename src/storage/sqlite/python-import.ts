@@ -1,9 +1,11 @@
 /**
- * Databases of the Python implementation, whose file may have the very name that ours would get. What one holds is taken over once, into a new file
- * beside it; the old one stays as it was, and whoever goes back finds it.
+ * Databases of the Python implementation, whose file may have the very name that ours would get.
+ * What one holds is taken over once, into a new file beside it; the old one stays as it was, and
+ * whoever goes back finds it.
  *
- * Messages and configurations are taken over as they are written there: JSON objects, whose payload stays the same to the byte. What was
- * remembered to recognise duplicates is not: the implementations reckon it differently, and it matters for minutes only.
+ * Messages and configurations are taken over as they are written there: JSON objects, whose payload
+ * stays the same to the byte. What was remembered to recognise duplicates is not: the
+ * implementations reckon it differently, and it matters for minutes only.
  */
 import {
   closeSync,
@@ -31,7 +33,8 @@ export function importedBeside(path: string): string {
   const copy = `${own}.source`
   for (const left of [unfinished, copy]) removeDatabase(left)
   try {
-    // The log or journal of a node that was killed belongs to the file, and reading it would change both.
+    // The log or journal of a node that was killed belongs to the file, and reading it would change
+    // both.
     for (const suffix of ['', '-wal', '-journal'])
       if (existsSync(path + suffix)) copyFileSync(path + suffix, copy + suffix)
     if (!importDatabase(copy, unfinished)) return path
@@ -42,7 +45,9 @@ export function importedBeside(path: string): string {
   }
 }
 
-/** A database that names no application. https://www.sqlite.org/fileformat2.html#the_database_header */
+/**
+ * A database that names no application. https://www.sqlite.org/fileformat2.html#the_database_header
+ */
 function maybePython(path: string): boolean {
   if (!existsSync(path)) return false
   const header = Buffer.alloc(100)

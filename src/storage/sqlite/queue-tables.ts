@@ -1,6 +1,7 @@
 /**
- * Queues in SQLite. That a message was handed out is not written anywhere: of each rank a queue remembers from where on its messages are still
- * with the store. Most messages are kept by the node that sent them, and cost one insertion and one deletion.
+ * Queues in SQLite. That a message was handed out is not written anywhere: of each rank a queue
+ * remembers from where on its messages are still with the store. Most messages are kept by the node
+ * that sent them, and cost one insertion and one deletion.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { nothingToReplace, queueEnded } from '../errors.ts'
@@ -324,7 +325,10 @@ export class SqliteQueueTables implements QueueStore {
     return this.#placeAndReplace(of, id, message)
   }
 
-  /** The keys under which senders may repeat what they sent: those of a transaction in one row, which costs a fraction. */
+  /**
+   * The keys under which senders may repeat what they sent: those of a transaction in one row,
+   * which costs a fraction.
+   */
   #addKeys(of: Served, messages: readonly Omit<NewMessage, 'body'>[]): void {
     let texts = ''
     let latestMs = 0
@@ -394,7 +398,11 @@ export class SqliteQueueTables implements QueueStore {
     this.#replaceKeys.remove(firstId, lastId)
   }
 
-  /** Ids of messages that were sent together follow one another, and a range of them is removed at once. @returns where it ends */
+  /**
+   * Ids of messages that were sent together follow one another, and a range of them is removed at
+   * once.
+   * @returns where it ends
+   */
   #removeRange(changes: readonly QueueChange[], from: number): number {
     const firstId = changes[from]?.[1] as number
     let end = from + 1

@@ -1,6 +1,7 @@
 /**
- * Copies the rows of a damaged table that can be read. SQLite stops at a damaged page, so the table is read from both ends. For the rows between, an index
- * says which there are, and each is read by itself.
+ * Copies the rows of a damaged table that can be read. SQLite stops at a damaged page, so the table
+ * is read from both ends. For the rows between, an index says which there are, and each is read by
+ * itself.
  */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
 import { CONSTRAINT, CORRUPT, IOERR, primaryCode } from './sqlite-error.ts'
@@ -12,7 +13,9 @@ export interface Unreadable {
   readonly rows: readonly Row[]
   /** False: there may be more, because the index is damaged too, or there is none. */
   readonly isAll: boolean
-  /** Keys of the last row before the damage and of the first one after it; undefined: there is none. */
+  /**
+   * Keys of the last row before the damage and of the first one after it; undefined: there is none.
+   */
   readonly after: Row | undefined
   readonly before: Row | undefined
 }
@@ -60,7 +63,9 @@ export function copyReadable(
     }
   }
 
-  /** @returns the key of the last row that can be read, and whether it is the last one of the table */
+  /**
+   * @returns the key of the last row that can be read, and whether it is the last one of the table
+   */
   function copy(sql: string, ...values: Row): { readonly last: Row | undefined; isAll: boolean } {
     let last: Row | undefined
     const isAll = readRows(source, sql, values, (row) => {

@@ -1,4 +1,7 @@
-/** Copies what can be read of a damaged database into a new file, which takes its place. The damaged one stays beside it. */
+/**
+ * Copies what can be read of a damaged database into a new file, which takes its place. The damaged
+ * one stays beside it.
+ */
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import type { DatabaseSync } from 'node:sqlite'
 import { StorageError } from '../errors.ts'
@@ -21,7 +24,9 @@ export function repairedText(path: string, { kept, losses }: Repaired): string {
   return `${path} was damaged, and what can be read was copied into a new file. ${lost} The damaged file is now ${kept}`
 }
 
-/** Others can be made again: what is in the cache has a source, and the fabric sends its catalog. */
+/**
+ * Others can be made again: what is in the cache has a source, and the fabric sends its catalog.
+ */
 const REPLACEABLE = /^mpreg:(?:cache|fabric)/
 const RECENT_PUBLICATIONS = 'pubsub.backlog'
 
@@ -42,7 +47,8 @@ export function hasNotedDamage(path: string): boolean {
 
 /**
  * Nobody else may use the file meanwhile.
- * @param isAnyLossMeant false: where more is lost than messages and what can be made again, the file stays as it is
+ * @param isAnyLossMeant false: where more is lost than messages and what can be made again, the
+ *   file stays as it is
  * @throws StorageError
  */
 export function repairDatabase(path: string, isAnyLossMeant: boolean): Repaired {
@@ -178,7 +184,10 @@ function copyPairs(source: DatabaseSync, target: DatabaseSync, { grave, others }
   else grave.push(text)
 }
 
-/** A log with a gap would be read as if there were none. It keeps its state, and its reader finds that the entries are gone. */
+/**
+ * A log with a gap would be read as if there were none. It keeps its state, and its reader finds
+ * that the entries are gone.
+ */
 function copyLogs(source: DatabaseSync, target: DatabaseSync, { grave, others }: Losses): void {
   if (copyReadable(source, target, { name: 'log' }) !== undefined)
     // Among them may be votes and rules, whose owner must not begin anew.

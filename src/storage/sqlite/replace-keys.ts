@@ -1,6 +1,6 @@
 /**
- * The latest message of each `replace_key`. The table is no part of the format: the last release skips it, and rows of messages that have ended meanwhile
- * are removed when the file is opened.
+ * The latest message of each `replace_key`. The table is no part of the format: the last release
+ * skips it, and rows of messages that have ended meanwhile are removed when the file is opened.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import type { Replaceable } from '../queue-store.ts'
@@ -46,7 +46,10 @@ export class ReplaceKeys {
     return (this.#sql.latest.get(queue, key) as KeyedMessage | undefined)?.attempt === 0
   }
 
-  /** Makes a message the latest of its key. @returns the one that was */
+  /**
+   * Makes a message the latest of its key.
+   * @returns the one that was
+   */
   exchange(queue: number, id: number, { key, name }: Replaceable): KeyedMessage | undefined {
     const before = this.#sql.latest.get(queue, key) as KeyedMessage | undefined
     this.#sql.set.run(id, queue, key, name)

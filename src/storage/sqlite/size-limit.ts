@@ -1,6 +1,6 @@
 /**
- * How large the file may become. On a full disk nothing can be acknowledged either, and nobody could drain the queues; so what is new is refused
- * while there is still room for everything else.
+ * How large the file may become. On a full disk nothing can be acknowledged either, and nobody
+ * could drain the queues; so what is new is refused while there is still room for everything else.
  */
 import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
@@ -10,7 +10,10 @@ import { checkpointPages } from './write-back.ts'
 
 const INTERVAL_MS = 1_000
 
-/** @param writesBack the log is written back between checkpoints, and may be longer while the disk has room */
+/**
+ * @param writesBack the log is written back between checkpoints, and may be longer while the disk
+ *   has room
+ */
 export function createSizeLimit(
   db: DatabaseSync,
   path: string,
@@ -34,7 +37,8 @@ export function createSizeLimit(
     refreshedMs = nowMs
     disk = diskSpace(folder)
     limitBytes = Math.min(bytesMax, bytes() + Math.max(0, disk.freeBytes - disk.keptFreeBytes))
-    // It holds for this connection only. A limit below the present size is none: SQLite then stays at that size.
+    // It holds for this connection only. A limit below the present size is none: SQLite then stays
+    // at that size.
     db.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(limitBytes / pageBytes))}`)
     if (writesBack) db.exec(`PRAGMA wal_autocheckpoint = ${checkpointPages(disk)}`)
   }

@@ -1,6 +1,6 @@
 /**
- * Storage in a SQLite file, which a thread of its own has open: SQLite waits for the disk, and at its checkpoints for milliseconds, while this
- * thread goes on with its calls.
+ * Storage in a SQLite file, which a thread of its own has open: SQLite waits for the disk, and at
+ * its checkpoints for milliseconds, while this thread goes on with its calls.
  */
 import { once } from 'node:events'
 import { join } from 'node:path'

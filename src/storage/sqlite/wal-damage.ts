@@ -1,6 +1,7 @@
 /**
- * Finds damage in the middle of a write-ahead log. SQLite takes the first frame with a wrong checksum for the end of the log, and drops all later
- * transactions without an error. https://www.sqlite.org/fileformat2.html#the_write_ahead_log
+ * Finds damage in the middle of a write-ahead log. SQLite takes the first frame with a wrong
+ * checksum for the end of the log, and drops all later transactions without an error.
+ * https://www.sqlite.org/fileformat2.html#the_write_ahead_log
  */
 
 import { closeSync, copyFileSync, existsSync, openSync, readSync, rmSync } from 'node:fs'
@@ -21,7 +22,10 @@ export function walDamage(database: string): string | undefined {
   return `${log} is damaged at byte ${gap.offset}: the transactions from there on (at least ${gap.transactions}) can not be read, and the messages that they stored are lost`
 }
 
-/** Copies the log before SQLite writes over it. @returns where; undefined: the disk has no room for it */
+/**
+ * Copies the log before SQLite writes over it.
+ * @returns where; undefined: the disk has no room for it
+ */
 export function keepWal(database: string): string | undefined {
   const kept = datedPath(`${database}-wal`, 'damaged')
   try {
@@ -74,7 +78,10 @@ function gapIn(log: string): Gap | undefined {
   }
 }
 
-/** Both words of the checksum, continued from `before`. https://www.sqlite.org/fileformat2.html#checksum_algorithm */
+/**
+ * Both words of the checksum, continued from `before`.
+ * https://www.sqlite.org/fileformat2.html#checksum_algorithm
+ */
 function checksum(parts: readonly Buffer[], before: bigint, isBigEndian: boolean): bigint {
   let first = Number(before >> 32n)
   let second = Number(BigInt.asUintN(32, before))

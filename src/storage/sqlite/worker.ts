@@ -1,4 +1,7 @@
-/** The thread that has the file. It takes groups of calls from a port, and answers each when it is committed. */
+/**
+ * The thread that has the file. It takes groups of calls from a port, and answers each when it is
+ * committed.
+ */
 import type { MessagePort } from 'node:worker_threads'
 import { workerData } from 'node:worker_threads'
 import { failureOf } from '../errors.ts'

@@ -1,7 +1,8 @@
 /**
- * At `NORMAL`, SQLite waits for the disk at checkpoints only, and all calls of the storage wait with it. So checkpoints are four times as rare as by
- * default, and the write-ahead log goes to the disk in the background between them. That keeps each one short, and a power cut loses no more than
- * with the default.
+ * At `NORMAL`, SQLite waits for the disk at checkpoints only, and all calls of the storage wait
+ * with it. So checkpoints are four times as rare as by default, and the write-ahead log goes to the
+ * disk in the background between them. That keeps each one short, and a power cut loses no more
+ * than with the default.
  */
 import { open } from 'node:fs/promises'
 import type { Call } from '../calls.ts'
@@ -10,9 +11,15 @@ import type { DiskSpace } from '../disk-space.ts'
 /** 16 MB of the log. https://www.sqlite.org/pragma.html#pragma_wal_autocheckpoint */
 const CHECKPOINT_PAGES = 4_000
 const CHECKPOINT_PAGES_DEFAULT = 1_000
-/** Room that the longer log needs: for itself, and for the pages that its checkpoint adds to the database. */
+/**
+ * Room that the longer log needs: for itself, and for the pages that its checkpoint adds to the
+ * database.
+ */
 const ROOM_BYTES = 2 ** 25
-/** Growth of the log between two write-backs. It is an estimate, and therefore only half of what SQLite leaves between its checkpoints by default. */
+/**
+ * Growth of the log between two write-backs. It is an estimate, and therefore only half of what
+ * SQLite leaves between its checkpoints by default.
+ */
 const WRITE_BACK_BYTES = 2 ** 21
 /** What a transaction adds to the log besides the texts of its calls: about three pages. */
 const TRANSACTION_BYTES = 3 * 4_096
@@ -55,7 +62,10 @@ function textLength(value: unknown): number {
   return length
 }
 
-/** Pages of the log between two checkpoints. On a nearly full disk, a long log would take the room of messages, and of what must stay free. */
+/**
+ * Pages of the log between two checkpoints. On a nearly full disk, a long log would take the room
+ * of messages, and of what must stay free.
+ */
 export function checkpointPages({
   freeBytes,
   keptFreeBytes,

@@ -1,4 +1,7 @@
-/** The list of clusters that a file or a server of one's own has: `{"clusters": [...]}`. Unusable entries are reported with the reason. */
+/**
+ * The list of clusters that a file or a server of one's own has: `{"clusters": [...]}`. Unusable
+ * entries are reported with the reason.
+ */
 import { isObject, memberAt } from '../../base/index.ts'
 import { textIn } from './json-answer.ts'
 import { FOUND_MAX, type FoundCluster, type SourceAnswer } from './source.ts'

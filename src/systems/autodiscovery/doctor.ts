@@ -1,4 +1,7 @@
-/** The doctor's rules for sources: one that does not help, and clusters that were found and are refused. */
+/**
+ * The doctor's rules for sources: one that does not help, and clusters that were found and are
+ * refused.
+ */
 import {
   commands,
   doctorOf,

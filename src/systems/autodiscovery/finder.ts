@@ -1,6 +1,7 @@
 /**
- * Asks all sources again and again, and merges what they list. Each has a pace of its own: one that reports changes is asked again at once, one that
- * fails less and less often. A failed question changes nothing: what its source listed last stays.
+ * Asks all sources again and again, and merges what they list. Each has a pace of its own: one that
+ * reports changes is asked again at once, one that fails less and less often. A failed question
+ * changes nothing: what its source listed last stays.
  */
 import {
   type Cancel,
@@ -202,7 +203,8 @@ function keyOf({ cluster_id, server_url }: FoundCluster): string {
 }
 
 /**
- * What is found, each node once, in an order that differs from node to node: not all should dial the first.
+ * What is found, each node once, in an order that differs from node to node: not all should dial
+ * the first.
  * @param isWanted whether to dial nodes of a cluster
  */
 export function foundUrls(

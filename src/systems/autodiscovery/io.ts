@@ -1,4 +1,7 @@
-/** How sources reach the outside world: HTTP, the DNS and files. Everything is bounded, in time and in size. */
+/**
+ * How sources reach the outside world: HTTP, the DNS and files. Everything is bounded, in time and
+ * in size.
+ */
 import { lookup, Resolver } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { describeThrown, hostForUrl } from '../../base/index.ts'
@@ -61,12 +64,18 @@ export const sourceIo = {
       throw new SourceError(`${url} ${reason}`, { cause: error })
     })
   },
-  /** None for a name without such records. @throws SourceError when no name server answers */
+  /**
+   * None for a name without such records.
+   * @throws SourceError when no name server answers
+   */
   srv: (name: string, ask: DnsAsk): Promise<readonly SrvRecord[]> =>
     ask.useTcp === true
       ? overTcp(name, ask)
       : resolved(name, ask, (resolver) => resolver.resolveSrv(name)),
-  /** IPv4 and IPv6. @throws SourceError when no name server answers */
+  /**
+   * IPv4 and IPv6.
+   * @throws SourceError when no name server answers
+   */
   async addresses(name: string, ask: DnsAsk): Promise<readonly string[]> {
     if (ask.server === undefined) return await lookedUp(name, ask)
     const families = await Promise.allSettled([
@@ -79,7 +88,10 @@ export const sourceIo = {
     if (found.length === 0 && failed !== undefined) throw failed.reason
     return found
   },
-  /** Undefined: there is no such file. @throws FileError */
+  /**
+   * Undefined: there is no such file.
+   * @throws FileError
+   */
   async read(path: string): Promise<string | undefined> {
     try {
       return await readTextFile(path, { isReadAgain: true })
@@ -177,7 +189,10 @@ async function resolved<T>(
   }
 }
 
-/** A resolver takes addresses only. @param server `HOST`, `HOST:PORT` or `[IPv6]:PORT` */
+/**
+ * A resolver takes addresses only.
+ * @param server `HOST`, `HOST:PORT` or `[IPv6]:PORT`
+ */
 async function addressesOf(server: string, signal: AbortSignal): Promise<readonly string[]> {
   const [, host, port = ''] = /^([^[:]+)(:\d+)?$/.exec(server) ?? []
   if (host === undefined || isIP(host) !== 0) return [server]

@@ -1,8 +1,14 @@
-/** Reads the JSON of servers of others: what is not as their documentation has it is an error that names the place. */
+/**
+ * Reads the JSON of servers of others: what is not as their documentation has it is an error that
+ * names the place.
+ */
 import { memberAt } from '../../base/index.ts'
 import { SourceError } from './source.ts'
 
-/** @param url of the answer, for the error. @throws SourceError */
+/**
+ * @param url of the answer, for the error.
+ * @throws SourceError
+ */
 export function jsonOf(text: string, url: string): unknown {
   try {
     return JSON.parse(text)

@@ -1,4 +1,7 @@
-/** Makes a source of what a user has configured. What is not given is as it usually is where the source runs. */
+/**
+ * Makes a source of what a user has configured. What is not given is as it usually is where the
+ * source runs.
+ */
 import { hostForUrl } from '../../base/index.ts'
 import type { SourceIo } from './io.ts'
 import { type Source, SourceError } from './source.ts'
@@ -42,7 +45,8 @@ export function openSource(config: SourceConfig, io: SourceIo): Source {
 }
 
 /**
- * An entry of the setting `peers`. `dns+srv://_mpreg._tcp.shop.example` stands for the nodes of its SRV records, `dns+ws://mpreg:7400` for those at the addresses of a name. With
+ * An entry of the setting `peers`. `dns+srv://_mpreg._tcp.shop.example` stands for the nodes of its
+ * SRV records, `dns+ws://mpreg:7400` for those at the addresses of a name. With
  * `?server=127.0.0.1:8600`, another name server is asked than that of the machine.
  */
 export function dnsPeerSource(url: string, io: SourceIo): Source {

@@ -1,4 +1,7 @@
-/** What has become of each node that a source lists: linked, waiting, or refused, and by whose rules. */
+/**
+ * What has become of each node that a source lists: linked, waiting, or refused, and by whose
+ * rules.
+ */
 import type { DialExplanation } from '../../fabric/index.ts'
 import type { FabricHost } from '../contract/index.ts'
 import type { SourceStatus } from './finder.ts'

@@ -1,4 +1,7 @@
-/** The sources of a running node: what they list goes to the dialler, and the node's own entry is kept where that is wanted. */
+/**
+ * The sources of a running node: what they list goes to the dialler, and the node's own entry is
+ * kept where that is wanted.
+ */
 import { describeThrown, isDnsPeerUrl } from '../../base/index.ts'
 import type { FabricHost, System, SystemHost } from '../contract/index.ts'
 import { discoveryTroubles, refusedClusters } from './doctor.ts'

@@ -18,7 +18,10 @@ export function needed(value: string | null | undefined, name: string): string {
   throw new SourceError(`it has no ${name}`)
 }
 
-/** URL of the server. @param port that it usually has */
+/**
+ * URL of the server.
+ * @param port that it usually has
+ */
 export function serverOf(config: SourceConfig, port: number): string {
   const host = config.host ?? 'localhost'
   return host.includes('://')

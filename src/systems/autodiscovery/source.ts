@@ -1,6 +1,6 @@
 /**
- * What a directory of clusters is to this room, whatever it is made of. The lists that people and programs write have the same fields, so these are
- * written as they travel.
+ * What a directory of clusters is to this room, whatever it is made of. The lists that people and
+ * programs write have the same fields, so these are written as they travel.
  */
 import { hostForUrl } from '../../base/index.ts'
 import { MpregError } from '../../wire/index.ts'
@@ -26,7 +26,10 @@ export interface SourceAnswer {
   readonly omitted: readonly string[]
   /** What a person should know who wonders why nothing is found. Logged when it changes. */
   readonly remark?: string
-  /** Handed back with the next question, which is then answered when something has changed. Undefined: ask again after the interval. */
+  /**
+   * Handed back with the next question, which is then answered when something has changed.
+   * Undefined: ask again after the interval.
+   */
   readonly since?: unknown
 }
 
@@ -53,7 +56,10 @@ export interface OwnCluster {
 export interface Registration {
   /** Without a renewal for this time, the entry ends. */
   readonly ttlSeconds: number
-  /** Writes the entry, or keeps it. @returns the node that holds the entry of this cluster */
+  /**
+   * Writes the entry, or keeps it.
+   * @returns the node that holds the entry of this cluster
+   */
   renew(signal: AbortSignal): Promise<string>
   /** Removes the entry, if it is that of this node. */
   withdraw(signal: AbortSignal): Promise<void>
@@ -72,7 +78,10 @@ const BRIDGE_PORT_OFFSET = 1_000
 /** How long a source may wait for a change before it answers. */
 export const CHANGE_WAIT_SECONDS = 50
 
-/** A node of which the source has the address. @param id of its cluster, or what stands for it */
+/**
+ * A node of which the source has the address.
+ * @param id of its cluster, or what stands for it
+ */
 export function nodeAt(
   source: string,
   id: string,
@@ -98,7 +107,10 @@ export function nodeAt(
   }
 }
 
-/** An answer of no more nodes than are kept. @param what the source lists: `records` */
+/**
+ * An answer of no more nodes than are kept.
+ * @param what the source lists: `records`
+ */
 export function firstOf(
   clusters: readonly FoundCluster[],
   source: string,

@@ -1,4 +1,7 @@
-/** Asks for SRV records over TCP from the start, where datagrams do not get through. The resolver of the platform begins with UDP. */
+/**
+ * Asks for SRV records over TCP from the start, where datagrams do not get through. The resolver of
+ * the platform begins with UDP.
+ */
 import { randomInt } from 'node:crypto'
 import { connect } from 'node:net'
 import { decode, streamEncode } from 'dns-packet'

@@ -1,5 +1,6 @@
 /**
- * Keys of the cache. Namespace, identifier and version say which entry is meant; tags are an attribute, by which entries are removed together.
+ * Keys of the cache. Namespace, identifier and version say which entry is meant; tags are an
+ * attribute, by which entries are removed together.
  */
 import { createHash } from 'node:crypto'
 import { printable } from '../../base/index.ts'
@@ -30,7 +31,10 @@ export function keyText(key: Omit<CacheKey, 'tags'>): string {
   return latestText
 }
 
-/** Every part that a change passes through asks for the text of its key, and files something under it: one text has one hash. */
+/**
+ * Every part that a change passes through asks for the text of its key, and files something under
+ * it: one text has one hash.
+ */
 let latestKey: Omit<CacheKey, 'tags'> | undefined
 let latestText = ''
 
@@ -81,7 +85,10 @@ function shown(value: unknown): string {
 }
 const SHOWN_MAX = 100
 
-/** The key of what is computed from `data`: the same in every language. @throws EncodingError for what JSON can not carry */
+/**
+ * The key of what is computed from `data`: the same in every language.
+ * @throws EncodingError for what JSON can not carry
+ */
 export function keyFromData(namespace: string, data: unknown): CacheKey {
   return cacheKeyOf({
     namespace,

@@ -1,7 +1,9 @@
 /**
- * The levels of the cache together: memory, storage, nodes of this cluster, other clusters. What a further level has moves to the nearer ones.
+ * The levels of the cache together: memory, storage, nodes of this cluster, other clusters. What a
+ * further level has moves to the nearer ones.
  *
- * Strong operations run at the owner of their key instead (strong/owners.ts), which reads its own levels only.
+ * Strong operations run at the owner of their key instead (strong/owners.ts), which reads its own
+ * levels only.
  */
 import { type Env, emptyClock, isThenable, KeyedMutex } from '../../base/index.ts'
 import {
@@ -43,7 +45,9 @@ export interface Change<T> {
   readonly answer: T
   /** Undefined: nothing is written; null: the entry is deleted. */
   readonly value?: RawJson | null | undefined
-  /** What differs from before. Without a time to live, the entry keeps the time that it has left. */
+  /**
+   * What differs from before. Without a time to live, the entry keeps the time that it has left.
+   */
   readonly metadata?: Partial<CacheMetadata> | undefined
 }
 
@@ -111,9 +115,10 @@ export class CacheLevels {
   }
 
   /**
-   * Appends a value in memory to a text, for callers that need nothing else and have ordinary options. False: nothing was appended or counted, and
-   * {@link read} finds the entry.
-   * @param key as programs write it. @param number its place among the keys that were prefetched just now
+   * Appends a value in memory to a text, for callers that need nothing else and have ordinary
+   * options. False: nothing was appended or counted, and {@link read} finds the entry.
+   * @param key as programs write it.
+   * @param number its place among the keys that were prefetched just now
    */
   readonly addValue = (key: string, number: number, into: JoinedText): boolean => {
     if (
@@ -143,8 +148,11 @@ export class CacheLevels {
   }
 
   /**
-   * Replaces a value in memory by an ordinary write that changes nothing else of its entry, as most do. False: nothing happened, and {@link write} is needed.
-   * @param key as programs write it. @param number see {@link addValue}. @param value its text
+   * Replaces a value in memory by an ordinary write that changes nothing else of its entry, as most
+   * do. False: nothing happened, and {@link write} is needed.
+   * @param key as programs write it.
+   * @param number see {@link addValue}.
+   * @param value its text
    */
   readonly rewrite = (
     key: string,
@@ -162,8 +170,10 @@ export class CacheLevels {
   }
 
   /**
-   * @param readAt for a value that was read elsewhere: changes of the entry after this time win over it. Unix seconds; default: now
-   * @returns the first level that has it. @throws CacheValueTooLargeError, StorageError (perhaps by way of the promise)
+   * @param readAt for a value that was read elsewhere: changes of the entry after this time win
+   *   over it. Unix seconds; default: now
+   * @returns the first level that has it.
+   * @throws CacheValueTooLargeError, StorageError (perhaps by way of the promise)
    */
   readonly write = (
     key: CacheKey,
@@ -199,7 +209,10 @@ export class CacheLevels {
     })
   }
 
-  /** Changes an entry while nobody else on this node does. @throws what `change` throws */
+  /**
+   * Changes an entry while nobody else on this node does.
+   * @throws what `change` throws
+   */
   readonly update = <T>(
     key: CacheKey,
     options: CacheOptions,
@@ -211,7 +224,8 @@ export class CacheLevels {
       if (value === undefined) return answer
       // Requests that change a value seldom name its tags.
       const tags = key.tags.length > 0 ? key.tags : (present?.key.tags ?? [])
-      // A copy's time to live counts from its writing: what is written again has what is left of it.
+      // A copy's time to live counts from its writing: what is written again has what is left of
+      // it.
       const left = present === undefined ? null : secondsLeft(present, this.#clock)
       const ttl_seconds = metadata?.ttl_seconds ?? (left === null ? null : Math.max(0, left))
       const changed = { ...(present?.metadata ?? NO_METADATA), ...metadata, ttl_seconds }
@@ -219,7 +233,10 @@ export class CacheLevels {
       return answer
     })
 
-  /** Removes entries by a pattern (see {@link matchesEntry}), and what was computed from them. @returns how many were here */
+  /**
+   * Removes entries by a pattern (see {@link matchesEntry}), and what was computed from them.
+   * @returns how many were here
+   */
   readonly invalidate = async (pattern: string, options: CacheOptions): Promise<number> => {
     const { nodeId, others } = this.#deps
     this.counts.invalidations++
@@ -401,7 +418,10 @@ export function matchesEntry(pattern: string, key: CacheKey): boolean {
   return text === pattern || key.namespace === pattern
 }
 
-/** Whether {@link matchesEntry} can hold for entries of a namespace. By its tag or its end an entry of any can match. */
+/**
+ * Whether {@link matchesEntry} can hold for entries of a namespace. By its tag or its end an entry
+ * of any can match.
+ */
 export function mayMatchIn(pattern: string, namespace: string): boolean {
   if (pattern.startsWith(TAG)) return true
   const beginning = `${namespace}:`

@@ -19,8 +19,8 @@ import type { Fetching, FetchOptions } from './loading/fetch.ts'
 
 export interface CacheCallOptions {
   /**
-   * `eventual` (default): this node first, then others. `weak`: this node only. `strong`: the node that decides about the key; it answers with the
-   * latest value or none.
+   * `eventual` (default): this node first, then others. `weak`: this node only. `strong`: the node
+   * that decides about the key; it answers with the latest value or none.
    */
   readonly consistency?: ConsistencyLevel | undefined
   /** Longest wait for other nodes, ms. Default: 5000. */
@@ -58,7 +58,10 @@ export interface CacheEntryView {
 }
 
 export interface NodeCache {
-  /** Undefined: there is none. @throws CacheInputError */
+  /**
+   * Undefined: there is none.
+   * @throws CacheInputError
+   */
   get(key: CacheKeyInit, options?: CacheCallOptions): Promise<unknown>
   /** The same with what is known of it. */
   entry(key: CacheKeyInit, options?: CacheCallOptions): Promise<CacheEntryView | undefined>
@@ -66,20 +69,29 @@ export interface NodeCache {
   put(key: CacheKeyInit, value: unknown, options?: CachePutOptions): Promise<void>
   /** Whether there was a value. */
   delete(key: CacheKeyInit, options?: CacheCallOptions): Promise<boolean>
-  /** Removes entries by `prefix*`, `*suffix`, the text of a key, a namespace, or `tag=NAME`. @returns how many were on this node */
+  /**
+   * Removes entries by `prefix*`, `*suffix`, the text of a key, a namespace, or `tag=NAME`.
+   * @returns how many were on this node
+   */
   invalidate(pattern: string, options?: CacheCallOptions): Promise<number>
   /**
-   * Returns the value, and loads it if there is none: once, however many callers on however many nodes wait for it. A load that returns undefined says
-   * that there is none, which is remembered for a shorter time. What `load` throws, all who wait get.
+   * Returns the value, and loads it if there is none: once, however many callers on however many
+   * nodes wait for it. A load that returns undefined says that there is none, which is remembered
+   * for a shorter time. What `load` throws, all who wait get.
    * @throws CacheInputError, CacheTimeoutError, CacheBusyError (by way of the promise)
    */
   fetch<T>(key: CacheKeyInit, load: () => T | Promise<T>, options?: FetchOptions): Promise<T>
   /**
-   * Publishes what programs and clients of this node do with the entries of a namespace, and which of them make room in its memory.
-   * @returns what ends it. @throws CacheInputError
+   * Publishes what programs and clients of this node do with the entries of a namespace, and which
+   * of them make room in its memory.
+   * @returns what ends it.
+   * @throws CacheInputError
    */
   notify(namespace: string, notification: CacheNotification): Cancel
-  /** The same as {@link fetch}, for callers that pass the value on: its JSON text. @internal */
+  /**
+   * The same as {@link fetch}, for callers that pass the value on: its JSON text.
+   * @internal
+   */
   fetchText(
     key: CacheKeyInit,
     load: () => unknown,

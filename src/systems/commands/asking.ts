@@ -1,10 +1,16 @@
-/** Calls that a followed request makes for its caller, beside its commands: with the caller's rights, and they end with the request. */
+/**
+ * Calls that a followed request makes for its caller, beside its commands: with the caller's
+ * rights, and they end with the request.
+ */
 import { LinkedList } from '../../base/index.ts'
 import { type Caller, type Executor, resultIn } from '../../rpc/index.ts'
 import { RawJson, sliceAt } from '../../wire/index.ts'
 
 export interface Asking {
-  /** @returns the result as text. @throws RpcError */
+  /**
+   * @returns the result as text.
+   * @throws RpcError
+   */
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<RawJson>
   /** Aborts what is unanswered. Further questions may follow. */
   abandon(): void

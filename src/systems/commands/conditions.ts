@@ -4,7 +4,8 @@ import { canonicalJson, parseJson } from '../../wire/index.ts'
 const SHOWN_MAX = 60
 
 /**
- * The first condition that a value does not meet, for people: `order.id 16`; undefined: it meets all.
+ * The first condition that a value does not meet, for people: `order.id 16`; undefined: it meets
+ * all.
  * @param where paths into the value, with what must be there
  */
 export function shortcoming(

@@ -1,4 +1,7 @@
-/** Waits for a message of a queue and for a value in the cache: functions of the fabric answer when there is one, wherever it is. */
+/**
+ * Waits for a message of a queue and for a value in the cache: functions of the fabric answer when
+ * there is one, wherever it is.
+ */
 import type { Timers } from '../../base/index.ts'
 import type { Wait } from '../../rpc/index.ts'
 import { parseJson, RawJson, scanArray, sliceAt, type WaitRequest } from '../../wire/index.ts'
@@ -10,7 +13,10 @@ const PAUSE_MS = 100
 /** How long a function waits for each answer. */
 const SECONDS = 20
 
-/** The message belongs to the request: it is acknowledged when that succeeds, and given back when not. */
+/**
+ * The message belongs to the request: it is acknowledged when that succeeds, and given back when
+ * not.
+ */
 export function waitForQueue(
   asking: Asking,
   timers: Timers,

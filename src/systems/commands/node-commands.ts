@@ -1,4 +1,7 @@
-/** Followed calls of the program that runs the node: the same way as a client's, only without a connection. */
+/**
+ * Followed calls of the program that runs the node: the same way as a client's, only without a
+ * connection.
+ */
 import {
   isThenable,
   LinkedList,
@@ -34,7 +37,10 @@ export interface FollowedCallOptions {
 }
 
 export interface NodeCommands {
-  /** Calls a function, wherever in the fabric it is, and reads its partial results as they come. Ending the loop early ends the function. */
+  /**
+   * Calls a function, wherever in the fabric it is, and reads its partial results as they come.
+   * Ending the loop early ends the function.
+   */
   stream<Part = unknown, Result = unknown>(
     fun: string,
     ...args: readonly unknown[]

@@ -1,6 +1,6 @@
 /**
- * Topics on which a request with an `id` reports: how far it is, its partial results, its result or its failure. The names and members are those that
- * all implementations have for them.
+ * Topics on which a request with an `id` reports: how far it is, its partial results, its result or
+ * its failure. The names and members are those that all implementations have for them.
  */
 
 import { encodeMessage, float, RawJson } from '../../wire/index.ts'
@@ -74,7 +74,10 @@ export class RequestTopics {
     if (stage === 'request_failed') this.#send('error', payload)
   }
 
-  /** A partial or the final result of a command. @param text JSON */
+  /**
+   * A partial or the final result of a command.
+   * @param text JSON
+   */
   result(command: string, text: string, type: 'partial' | 'final'): void {
     this.#send(`command.${wordOf(command)}.result`, {
       request_id: this.#id,

@@ -93,7 +93,10 @@ export function waitForRequest(deps: TopicWaitDeps, { command, subject: id }: Wa
   }
 }
 
-/** @throws Error for a pattern that can not be subscribed to. @returns what ends it */
+/**
+ * @throws Error for a pattern that can not be subscribed to.
+ * @returns what ends it
+ */
 function listen(
   { env: { clock, random }, exchange }: TopicWaitDeps,
   pattern: string,

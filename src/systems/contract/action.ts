@@ -1,6 +1,7 @@
 /**
- * An action: what an operator can do to something that a system has. Path, command, button, record and documentation follow from its declaration in
- * {@link SystemDefinition.actions}. It runs on the node that has the thing, whichever node was asked.
+ * An action: what an operator can do to something that a system has. Path, command, button, record
+ * and documentation follow from its declaration in {@link SystemDefinition.actions}. It runs on the
+ * node that has the thing, whichever node was asked.
  */
 import type { Static, TObject, TSchema } from 'typebox'
 import type { Catalog } from '../../fabric/index.ts'
@@ -12,7 +13,10 @@ import {
   type Subject,
 } from '../../wire/index.ts'
 
-/** An action throws it where others would be harmed: an administrator can do it all the same, with force. */
+/**
+ * An action throws it where others would be harmed: an administrator can do it all the same, with
+ * force.
+ */
 export class NeededError extends MpregError {
   override readonly name = 'NeededError'
   readonly code = FORCE_NEEDED
@@ -50,16 +54,28 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
   readonly command?: string
   /** Pages show it among further actions. */
   readonly isRare?: boolean
-  /** The node stops working for others: refused for one that they need, unless an admin forces it. */
+  /**
+   * The node stops working for others: refused for one that they need, unless an admin forces it.
+   */
   readonly takesNodeOut?: boolean
-  /** All nodes share what it changes: the node that is asked does it, and the name is the same in all clusters. */
+  /**
+   * All nodes share what it changes: the node that is asked does it, and the name is the same in
+   * all clusters.
+   */
   readonly isShared?: boolean
-  /** What it changes ends with the process. Default: if the node is killed meanwhile, it runs again after the restart. */
+  /**
+   * What it changes ends with the process. Default: if the node is killed meanwhile, it runs again
+   * after the restart.
+   */
   readonly endsWithProcess?: boolean
-  /** What would be done, as one sentence with numbers: `95 messages go back to mails`. @throws Error with the reason why it can not be done, NeededError */
+  /**
+   * What would be done, as one sentence with numbers: `95 messages go back to mails`.
+   * @throws Error with the reason why it can not be done, NeededError
+   */
   preview(api: Api, order: ActionOrder<Static<TObject<Members>>>): string | Promise<string>
   /**
-   * May be called a second time for one order, after a restart: what was done by then must not be done again.
+   * May be called a second time for one order, after a restart: what was done by then must not be
+   * done again.
    * @throws Error with the reason why it was not done, NeededError
    */
   run(
@@ -114,8 +130,8 @@ export interface ActionSubject<Api = unknown> {
   /** Nodes that announce a thing of this name. Default: all nodes with the system are asked. */
   announcedBy?(catalog: Pick<Catalog, 'queues'>, clusterId: string, name: string): readonly string[]
   /**
-   * Whether this node has it. Nodes that answer the same text share one thing, and the action runs on one of them; where they differ, it runs on
-   * each. Undefined: it has none.
+   * Whether this node has it. Nodes that answer the same text share one thing, and the action runs
+   * on one of them; where they differ, it runs on each. Undefined: it has none.
    */
   partOf(api: Api, name: string, nodeId: string): string | undefined
 }

@@ -1,8 +1,9 @@
 /**
  * A system: what it declares, and what it does in a running node.
  *
- * A node creates every system before its start. Then the system takes up what earlier runs kept, joins the fabric once the node's id is known and
- * before anything listens, and starts when the node runs. When the node stops, `drain` comes before running requests end and `stop` after that.
+ * A node creates every system before its start. Then the system takes up what earlier runs kept,
+ * joins the fabric once the node's id is known and before anything listens, and starts when the
+ * node runs. When the node stops, `drain` comes before running requests end and `stop` after that.
  */
 import type { Histogram } from '../../base/index.ts'
 import type { Offers, RoleHandler } from '../../fabric/index.ts'
@@ -34,26 +35,44 @@ import type { SystemPage, SystemTableRow } from './page.ts'
 export interface SystemDefinition<Api = unknown, Snapshot = unknown> {
   /** One word in lower case; part of paths and logs. */
   readonly name: string
-  /** Its section of the settings table. A system without one takes its options from the function that makes the definition. */
+  /**
+   * Its section of the settings table. A system without one takes its options from the function
+   * that makes the definition.
+   */
   readonly settings?: Subsystem
   /** Scopes it logs under. */
   readonly logScopes?: Readonly<Record<string, LogComponent>>
   readonly metrics?: readonly MetricSection<Snapshot>[]
-  /** Metrics that the dashboard charts on the page of a node, as they are declared. Default: all of a system that not every node has. */
+  /**
+   * Metrics that the dashboard charts on the page of a node, as they are declared. Default: all of
+   * a system that not every node has.
+   */
   readonly charts?: readonly string[]
-  /** Names of its functions, and where commands for them run. Other nodes may have them where this one has switched the system off. */
+  /**
+   * Names of its functions, and where commands for them run. Other nodes may have them where this
+   * one has switched the system off.
+   */
   readonly functions?: Readonly<Record<string, Whereabouts>>
-  /** Those by which people change something, with what a call changes: each call is recorded before its answer. */
+  /**
+   * Those by which people change something, with what a call changes: each call is recorded before
+   * its answer.
+   */
   readonly changes?: Readonly<Record<string, ChangesOf>>
   /** What operators can do to what it has, each declared with {@link actionsOn}. */
   readonly actions?: readonly ActionDefinition[]
   /** How the things are found that its actions are done to, by the `subject` of the actions. */
   readonly subjects?: Readonly<Record<string, ActionSubject<Api>>>
-  /** Functions that whoever may call another one may call too, by that one: clients use them together. */
+  /**
+   * Functions that whoever may call another one may call too, by that one: clients use them
+   * together.
+   */
   readonly includedRights?: Readonly<Record<string, readonly string[]>>
   /** How to get it where no node has it; completes "no node registers 'NAME': ". */
   readonly whereNone?: string
-  /** Those of them that wait for something to come: the time they take says nothing about how fast the node is. */
+  /**
+   * Those of them that wait for something to come: the time they take says nothing about how fast
+   * the node is.
+   */
   readonly waitingFunctions?: readonly string[]
   /** What `mpreg explain KIND NAME` can ask about. */
   readonly explains?: readonly ExplainedKind[]
@@ -72,7 +91,10 @@ export interface SystemDefinition<Api = unknown, Snapshot = unknown> {
    * @param settings of the node; undefined: any node
    */
   load?(settings?: Settings): Promise<(host: SystemHost) => System<Api, Snapshot>>
-  /** An option of functions that the system carries out (`wrap`), and the setting that switches it on: without the system, such a function is refused. */
+  /**
+   * An option of functions that the system carries out (`wrap`), and the setting that switches it
+   * on: without the system, such a function is refused.
+   */
   readonly functionOption?: { readonly name: keyof FunctionOptions; readonly setting: string }
 }
 
@@ -88,11 +110,17 @@ export interface ExplainedKind {
 }
 
 export interface System<Api = unknown, Snapshot = unknown> {
-  /** For programs that run the node in their process. Undefined: switched off, though it may pass on messages of others. */
+  /**
+   * For programs that run the node in their process. Undefined: switched off, though it may pass on
+   * messages of others.
+   */
   readonly api: Api | undefined
   /** Registered with the node. */
   readonly functions?: readonly SystemFunction[]
-  /** The function that takes the place of one with the option that the definition names. @throws RegistrationError for a wrong value of the option */
+  /**
+   * The function that takes the place of one with the option that the definition names.
+   * @throws RegistrationError for a wrong value of the option
+   */
   wrap?(fn: RegisteredFunction, options: FunctionOptions): RegisteredFunction
   /** What it does with frames of clients, by their role. */
   readonly roles?: Readonly<Record<string, (frame: Frame, client: ClientFrame) => void>>
@@ -100,7 +128,10 @@ export interface System<Api = unknown, Snapshot = unknown> {
   readonly offers?: SystemOffers
   /** Topics for which it decides what subscribers get; one system of a node can have some. */
   readonly ruledTopics?: RuledTopics
-  /** The catalog from which it answers questions, if that is not the one of the fabric: others that answer questions read it too. */
+  /**
+   * The catalog from which it answers questions, if that is not the one of the fabric: others that
+   * answer questions read it too.
+   */
   catalogCopy?(): CatalogReader | undefined
   /** How its operations fare; null or absent: not measured. */
   readonly meter?: SystemMeter | undefined
@@ -111,16 +142,24 @@ export interface System<Api = unknown, Snapshot = unknown> {
   /** The node's id is known, and nothing listens yet. */
   join?(fabric: FabricHost): FabricPart
   start?(): void | Promise<void>
-  /** The node is being taken out of service while it runs, or takes work again. Until then the system begins nothing that others can do. */
+  /**
+   * The node is being taken out of service while it runs, or takes work again. Until then the
+   * system begins nothing that others can do.
+   */
   takeOut?(isOut: boolean): void
   /** What has to end before the node can stop without loss. */
   unfinished?(): readonly Unfinished[]
-  /** Groups that decide by majority in which this node has a vote: it is not taken out of service where the others are too few. */
+  /**
+   * Groups that decide by majority in which this node has a vote: it is not taken out of service
+   * where the others are too few.
+   */
   majorities?(): readonly Majority[]
   drain?(): void
   /** What it still writes to the storage is kept. */
   stop?(): void | Promise<void>
-  /** Announced besides the capability of its definition: what only some nodes with the system do. */
+  /**
+   * Announced besides the capability of its definition: what only some nodes with the system do.
+   */
   capabilities?(): readonly string[]
   /**
    * The rows of one of its tables.
@@ -129,7 +168,10 @@ export interface System<Api = unknown, Snapshot = unknown> {
   rows?(type: string, isOfFabric: boolean): readonly SystemTableRow[]
   /** The one place its numbers come from. */
   snapshot(): Snapshot
-  /** What the monitoring service shows of it at paths that all nodes have, by their names in MonitorViews: `dns` for `GET /dns/metrics`. */
+  /**
+   * What the monitoring service shows of it at paths that all nodes have, by their names in
+   * MonitorViews: `dns` for `GET /dns/metrics`.
+   */
   readonly paths?: Readonly<Record<string, () => object>>
   /** What the doctor's rules judge: members of `GET /diagnosis`. */
   facts?(): Readonly<Record<string, unknown>>
@@ -156,7 +198,10 @@ export interface SystemFunction {
   readonly options: FunctionOptions
 }
 
-/** @param args of the call, without the call itself. @returns undefined for a call that changes nothing, or that another node records */
+/**
+ * @param args of the call, without the call itself.
+ * @returns undefined for a call that changes nothing, or that another node records
+ */
 export type ChangesOf = (args: readonly unknown[], clusterId: string) => PeoplesChange | undefined
 
 /** Reads "WHAT was DONE". */
@@ -173,7 +218,10 @@ export interface PeoplesChange {
   readonly action?: { readonly name: string; readonly undoneBy: string }
   /** The name that the caller gives itself. Who shows a credential is known by that. */
   readonly by?: string
-  /** Whether the answer says that nothing has happened yet: the caller asks again, and nothing is recorded. */
+  /**
+   * Whether the answer says that nothing has happened yet: the caller asks again, and nothing is
+   * recorded.
+   */
   isPending?(answer: unknown): boolean
   /** Whether the answer says that it was so before: then there is nothing to take back. */
   isUnchanged?(answer: unknown): boolean
@@ -190,7 +238,10 @@ export interface ClientFrame {
   readonly source: RequestSource
   /** The frame as it arrived, for values that stay text. */
   readonly text: string
-  /** Sends a frame back, as JSON text. The client gets an error instead of one that is too large for its connection. */
+  /**
+   * Sends a frame back, as JSON text. The client gets an error instead of one that is too large for
+   * its connection.
+   */
   answer(text: string): void
 }
 
@@ -217,7 +268,10 @@ export interface FabricPart {
   linked?(nodeId: string, isUp: boolean): void
 }
 
-/** Messages of other nodes that are for a system of this one. Those for other nodes are passed on before. */
+/**
+ * Messages of other nodes that are for a system of this one. Those for other nodes are passed on
+ * before.
+ */
 export interface SystemMessages {
   readonly type: FabricMessage['message_type']
   /** Default: all topics. */

@@ -1,4 +1,7 @@
-/** What a node gives its systems: SystemHost from their creation on, FabricHost once the node has an id. */
+/**
+ * What a node gives its systems: SystemHost from their creation on, FabricHost once the node has an
+ * id.
+ */
 
 import type { Viewer, Visibility } from '../../authorization/index.ts'
 import type { Cancel, Coordination, Env } from '../../base/index.ts'
@@ -34,15 +37,23 @@ export interface SystemHost {
   readonly env: Env
   readonly settings: Settings
   /**
-   * Keeps what must be there after a restart: pairs of key and value, and logs. Undefined: the settings ask for no storage, and all ends with the
-   * process. Opened when it is needed first.
+   * Keeps what must be there after a restart: pairs of key and value, and logs. Undefined: the
+   * settings ask for no storage, and all ends with the process. Opened when it is needed first.
    */
   storage(): NodeStorage | undefined
-  /** Locks and settings that several nodes agree on; undefined: this node has no member of a group. */
+  /**
+   * Locks and settings that several nodes agree on; undefined: this node has no member of a group.
+   */
   coordination(): Coordination | undefined
-  /** Where the node is one of several processes of a machine: resolves with true in the first of them that asks for a key and a time. */
+  /**
+   * Where the node is one of several processes of a machine: resolves with true in the first of
+   * them that asks for a key and a time.
+   */
   readonly claimOnMachine?: ((key: string, dueMs: number) => Promise<boolean>) | undefined
-  /** Puts something on record so that nobody can change it unnoticed, once the node has started; undefined: it keeps no ledger. */
+  /**
+   * Puts something on record so that nobody can change it unnoticed, once the node has started;
+   * undefined: it keeps no ledger.
+   */
   ledger(): { record(data: unknown): Promise<unknown> } | undefined
   /** The node's URL; its port is 0 until the node has one. */
   nodeId(): string
@@ -81,7 +92,10 @@ export interface FabricHost {
   /** Sends messages to nodes wherever they are, and passes on those of others. */
   readonly router: MessageRouter
   readonly membership: Pick<Membership, 'stateOf'>
-  /** Calls the observer when a node is suspected, fails, leaves or is back. The returned function stops that. */
+  /**
+   * Calls the observer when a node is suspected, fails, leaves or is back. The returned function
+   * stops that.
+   */
   observeMembers(observer: (change: MembershipChange) => void): () => void
   /** Why nothing can be sent to a node now; undefined when it can. */
   nodeProblem(nodeId: string): ExplainedReason | undefined
@@ -95,7 +109,9 @@ export interface FabricHost {
   siblings(): readonly string[]
   /** Why another cluster may not use a function here; undefined when it may. */
   refusalOf(clusterId: string | null, fun: string): string | undefined
-  /** Whether a neighbour has proved to be a node, so that the names of callers that it sends count. */
+  /**
+   * Whether a neighbour has proved to be a node, so that the names of callers that it sends count.
+   */
   vouches(nodeId: string): boolean
   readonly callNode: CallNode
   /** Undefined: the settings name none. */
@@ -106,15 +122,18 @@ export interface FabricHost {
   answerBytesMax(call: Call): number
   /** Whose routes are believed, and by which keys. */
   routeTrust(): RouteTrustSnapshot
-  /** Resolves when linked nodes know of what has changed here, and this node of what has changed there; undefined: there are none. */
+  /**
+   * Resolves when linked nodes know of what has changed here, and this node of what has changed
+   * there; undefined: there are none.
+   */
   synced(): Promise<void> | undefined
 }
 
 export interface FabricHubs {
   readonly links: Pick<Hubs, 'clusters' | 'explain' | 'hasOwnHub' | 'role' | 'snapshot'>
   /**
-   * Has a hub answer a question that nodes answer for themselves, since it knows all clusters; the promise is one of undefined when none answers.
-   * Undefined: this node knows all clusters itself.
+   * Has a hub answer a question that nodes answer for themselves, since it knows all clusters; the
+   * promise is one of undefined when none answers. Undefined: this node knows all clusters itself.
    */
   readonly ask:
     | ((fun: string, request: Readonly<Record<string, unknown>>, parent?: Call) => Promise<unknown>)
@@ -125,7 +144,10 @@ export interface FabricHubs {
 export interface ForeignOffers {
   /** Who offers it, the latest first: one offer a cluster. */
   of(kind: 'functions' | 'queues', name: string): readonly ForeignOffer[]
-  /** Which setting keeps the cluster out, and what to do. Completes "NAME is offered by cluster C, ". */
+  /**
+   * Which setting keeps the cluster out, and what to do. Completes "NAME is offered by cluster C,
+   * ".
+   */
   remedy(clusterId: string): string
   /** Undefined when no node offers it. */
   explain(

@@ -1,7 +1,8 @@
 /**
- * systems/contract: the contract between a node and its systems (queue, discovery, …), as types. A definition is one value that says everything a system
- * brings; documentation, settings, log scopes and metrics are derived from it without a running node. Start at definition.ts; hosts.ts is what a
- * system gets from the node. docs/architecture.md shows how to add one.
+ * systems/contract: the contract between a node and its systems (queue, discovery, …), as types. A
+ * definition is one value that says everything a system brings; documentation, settings, log scopes
+ * and metrics are derived from it without a running node. Start at definition.ts; hosts.ts is what
+ * a system gets from the node. docs/architecture.md shows how to add one.
  */
 export {
   type ActionDefinition,

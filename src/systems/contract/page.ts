@@ -1,7 +1,13 @@
-/** What the dashboard shows of a system. It draws every page from this declaration: no system brings code of its own. */
+/**
+ * What the dashboard shows of a system. It draws every page from this declaration: no system brings
+ * code of its own.
+ */
 
 export interface SystemPage {
-  /** One word: `services` for `/ui/services`. Where the dashboard has such a page already, the tables stand on that. */
+  /**
+   * One word: `services` for `/ui/services`. Where the dashboard has such a page already, the
+   * tables stand on that.
+   */
   readonly path: string
   /** In the menu. */
   readonly title: string
@@ -11,7 +17,10 @@ export interface SystemPage {
   readonly charts?: readonly SystemChart[]
 }
 
-/** Each row is about something with a name, or about a node: then no column is called `name`, and there is one row of each node that has the system. */
+/**
+ * Each row is about something with a name, or about a node: then no column is called `name`, and
+ * there is one row of each node that has the system.
+ */
 export interface SystemTable {
   /** In the plural: `GET /mgmt/v1/catalog?type=caches`. */
   readonly type: string
@@ -19,8 +28,10 @@ export interface SystemTable {
   /** What a row is, in the singular: `service`. */
   readonly row: string
   /**
-   * What each row says besides its node and cluster, with a description, the most important first: small screens leave out the last ones. The heading, the unit
-   * and how a value is written follow from the name: `reads_per_second`, `used_bytes`, `since`, `ends_at`. Texts are sentences in which nodes are links.
+   * What each row says besides its node and cluster, with a description, the most important first:
+   * small screens leave out the last ones. The heading, the unit and how a value is written follow
+   * from the name: `reads_per_second`, `used_bytes`, `since`, `ends_at`. Texts are sentences in
+   * which nodes are links.
    */
   readonly columns: Readonly<Record<string, string>>
   /** In place of an empty table: why it is empty, or what fills it. */

@@ -1,6 +1,8 @@
 /**
- * The member of the coordination group that a node has, through its life. It reads its storage, takes part in the bootstrap of the group if there is none
- * yet, and then runs as a Raft member (raft/group.ts). While it leads, it also answers the requests of programs (requests/leader-service.ts).
+ * The member of the coordination group that a node has, through its life. It reads its storage,
+ * takes part in the bootstrap of the group if there is none yet, and then runs as a Raft member
+ * (raft/group.ts). While it leads, it also answers the requests of programs
+ * (requests/leader-service.ts).
  */
 import { comparableNodeUrl, type LogScope } from '../../base/index.ts'
 import { CoordinationInputError } from '../../wire/index.ts'
@@ -134,7 +136,8 @@ export class CoordinationMember {
     return this.lostStorage ?? this.storageTrouble ?? this.#bootstrap?.problem()
   }
 
-  // ── Life ────────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Life
+  // ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** @throws CoordinationSetupError, DamagedMemberError (by way of the promise) */
   async restore(): Promise<void> {
@@ -200,7 +203,8 @@ export class CoordinationMember {
     this.#group?.stop()
   }
 
-  // ── Messages and requests ───────────────────────────────────────────────────────────────────────────────────────────
+  // ── Messages and requests
+  // ───────────────────────────────────────────────────────────────────────────────────────────
 
   receive(message: Parameters<RaftTransport['read']>[0]): void {
     const frame = this.#transport?.read(message)
@@ -214,7 +218,10 @@ export class CoordinationMember {
     else void this.#found({ voters: [], learners: [] }).then(() => this.#begin(false))
   }
 
-  /** Answers as the leader. @throws NotLeaderError and those of {@link LeaderService.answer} (by way of the promise) */
+  /**
+   * Answers as the leader.
+   * @throws NotLeaderError and those of {@link LeaderService.answer} (by way of the promise)
+   */
   async answer(
     request: CoordinationRequest,
     timeoutMs: number,
@@ -223,7 +230,10 @@ export class CoordinationMember {
     return this.#leaderService.answer(request, timeoutMs)
   }
 
-  /** Members that this node can not reach, or that do not answer their leader, and how many members there are. */
+  /**
+   * Members that this node can not reach, or that do not answer their leader, and how many members
+   * there are.
+   */
   unreachable(): { readonly missing: readonly string[]; readonly members: number } {
     const missing = this.#bootstrap?.missing() ?? []
     const unlinked = this.nodes.filter((node) => node !== this.node && !this.#others.isLinked(node))
@@ -233,9 +243,13 @@ export class CoordinationMember {
     }
   }
 
-  // ── Repair ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Repair
+  // ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** The member that a node has now. @throws CoordinationInputError if it does not answer (by way of the promise) */
+  /**
+   * The member that a node has now.
+   * @throws CoordinationInputError if it does not answer (by way of the promise)
+   */
   async memberOf(node: string, timeoutMs: number): Promise<MemberFound> {
     const { clock, timers } = this.#host.env
     const url = comparableNodeUrl(node)
@@ -260,7 +274,9 @@ export class CoordinationMember {
     }
   }
 
-  /** Begins a new group with the state of this member alone, after most others are lost for good. */
+  /**
+   * Begins a new group with the state of this member alone, after most others are lost for good.
+   */
   async recover(lost: readonly string[]): Promise<void> {
     if (this.#group === undefined || this.#store === undefined || !this.isUsed)
       throw new CoordinationInputError(
@@ -296,7 +312,10 @@ export class CoordinationMember {
     this.#stored = await this.#store?.found(this.#id, members)
   }
 
-  /** Runs the stored member. @param isFirst it becomes a candidate at once */
+  /**
+   * Runs the stored member.
+   * @param isFirst it becomes a candidate at once
+   */
   #begin(isFirst: boolean): void {
     if (this.#group !== undefined || this.#stored === undefined || this.#disk === undefined) return
     const { diagnostics, env, settings } = this.#host
@@ -361,7 +380,10 @@ export class CoordinationMember {
       )
   }
 
-  /** Members whose nodes are linked, and that do not answer their leader. Only the leader knows of any. */
+  /**
+   * Members whose nodes are linked, and that do not answer their leader. Only the leader knows of
+   * any.
+   */
   #silent(): string[] {
     const { leadership, members } = this.#group?.member ?? {}
     if (leadership === undefined || members === undefined) return []

@@ -1,6 +1,7 @@
 /**
- * Which cluster owns a namespace, by one of three rules behind one interface. Two of them are preferences: each program computes them from the metrics that
- * it knows, so two programs may come to different results. Where there must be one owner, use the one that a Raft group elects.
+ * Which cluster owns a namespace, by one of three rules behind one interface. Two of them are
+ * preferences: each program computes them from the metrics that it knows, so two programs may come
+ * to different results. Where there must be one owner, use the one that a Raft group elects.
  */
 import { optionProblem, optionRules } from '../../base/index.ts'
 import { compareCodePoints, InvalidOptionError } from '../../wire/index.ts'
@@ -21,7 +22,10 @@ export interface LeaderElection {
   /** The last one that was elected; null: nobody leads. */
   currentLeader(namespace: string): string | null
   isLeader(namespace: string): boolean
-  /** What is left out counts as 0. @throws InvalidOptionError */
+  /**
+   * What is left out counts as 0.
+   * @throws InvalidOptionError
+   */
   updateMetrics(cluster: string, metrics: Partial<ClusterMetrics>): void
   stepDown(namespace: string): void
 }
@@ -51,7 +55,10 @@ export function clusterFitness(metrics: Partial<ClusterMetrics>): number {
   )
 }
 
-/** The cluster with the best metrics. Of equal ones, the own cluster leads, or else the one that was known first. */
+/**
+ * The cluster with the best metrics. Of equal ones, the own cluster leads, or else the one that was
+ * known first.
+ */
 export function metricElection(clusterId: string): LeaderElection {
   return preference(clusterId, (known) => {
     let best = { id: clusterId, fitness: known.get(clusterId) ?? OWN_FITNESS.metrics }
@@ -60,7 +67,10 @@ export function metricElection(clusterId: string): LeaderElection {
   })
 }
 
-/** The same once metrics of `quorumSize` clusters are known, and the own cluster until then. Of equal ones, the own cluster leads, or else the last by name. */
+/**
+ * The same once metrics of `quorumSize` clusters are known, and the own cluster until then. Of
+ * equal ones, the own cluster leads, or else the last by name.
+ */
 export function quorumElection(
   clusterId: string,
   { quorumSize }?: { readonly quorumSize?: number },

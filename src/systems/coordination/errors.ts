@@ -1,4 +1,7 @@
-/** Why a member can not lead, or not even start. What programs catch is in wire/systems/coordination-errors.ts. */
+/**
+ * Why a member can not lead, or not even start. What programs catch is in
+ * wire/systems/coordination-errors.ts.
+ */
 import { MpregError } from '../../wire/index.ts'
 
 /** Another member leads. */
@@ -13,7 +16,9 @@ export class NotLeaderError extends MpregError {
   }
 }
 
-/** Another leader took over before a majority had the change. It was not made, and never will be. */
+/**
+ * Another leader took over before a majority had the change. It was not made, and never will be.
+ */
 export class SupersededError extends NotLeaderError {
   override readonly name = 'SupersededError'
   override readonly code = 'superseded'
@@ -35,7 +40,10 @@ export class RaftCommandError extends MpregError {
   readonly code = 'invalid_raft_command'
 }
 
-/** The stored state of a member makes no sense. It does not start: with a wrong vote or a gap in its log it would harm the others. */
+/**
+ * The stored state of a member makes no sense. It does not start: with a wrong vote or a gap in its
+ * log it would harm the others.
+ */
 export class DamagedMemberError extends MpregError {
   override readonly name = 'DamagedMemberError'
   readonly code = 'raft_state_damaged'

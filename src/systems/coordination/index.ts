@@ -1,6 +1,8 @@
 /**
- * coordination: consensus by Raft. Start at raft/member.ts, one member as a state machine; raft/group.ts runs it. The coordination group (system.ts) has
- * locks, leaders and shared settings. default-group/ runs the state machines of programs, together with members of the Python implementation.
+ * coordination: consensus by Raft. Start at raft/member.ts, one member as a state machine;
+ * raft/group.ts runs it. The coordination group (system.ts) has locks, leaders and shared settings.
+ * default-group/ runs the state machines of programs, together with members of the Python
+ * implementation.
  */
 export type {
   NodeRaft,

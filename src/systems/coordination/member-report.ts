@@ -1,4 +1,7 @@
-/** What people see of this node's member: `mpreg raft status`, the dashboard, metrics, and the facts of the doctor. */
+/**
+ * What people see of this node's member: `mpreg raft status`, the dashboard, metrics, and the facts
+ * of the doctor.
+ */
 import type { SystemHost, SystemTableRow } from '../contract/index.ts'
 import type { CoordinationMember } from './coordination-member.ts'
 import { lockRows, settingRows } from './page.ts'
@@ -39,7 +42,10 @@ export class MemberReport {
     }
   }
 
-  /** With what only the leader knows: how far the others are. @param isOwn without that */
+  /**
+   * With what only the leader knows: how far the others are.
+   * @param isOwn without that
+   */
   async sharedStatus(isOwn: boolean) {
     const own = this.status()
     if (isOwn || own.leader === null || own.leader === own.node) return own

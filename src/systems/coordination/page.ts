@@ -1,4 +1,7 @@
-/** What the dashboard shows of the coordination group. Of shared settings it shows how many there are, and never what they say. */
+/**
+ * What the dashboard shows of the coordination group. Of shared settings it shows how many there
+ * are, and never what they say.
+ */
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import type { KeyValue } from './key-values/key-value-table.ts'
 import type { Lock } from './locks/locks.ts'

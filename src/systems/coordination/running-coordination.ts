@@ -1,4 +1,7 @@
-/** The coordination system of a node that has a member of the group. Other nodes do not load this file. */
+/**
+ * The coordination system of a node that has a member of the group. Other nodes do not load this
+ * file.
+ */
 import { type Coordination, comparableNodeUrl, createCoordination } from '../../base/index.ts'
 import { type Call, forNodes } from '../../rpc/index.ts'
 import { OutcomeUnknownError } from '../../wire/index.ts'

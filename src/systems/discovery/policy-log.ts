@@ -1,6 +1,6 @@
 /**
- * Namespace rules over restarts, with who checked or changed them. An entry is written together with the rules it led to, so that neither is there
- * without the other.
+ * Namespace rules over restarts, with who checked or changed them. An entry is written together
+ * with the rules it led to, so that neither is there without the other.
  */
 
 import { type NamespacePolicy, type PolicySettings, readRules } from '../../authorization/index.ts'
@@ -39,7 +39,10 @@ export class PolicyLog {
     this.#configured = stateText('', policy)
   }
 
-  /** Puts the rules in force that were applied last, unless the settings have other ones since. @returns the latest entries, and whether it did */
+  /**
+   * Puts the rules in force that were applied last, unless the settings have other ones since.
+   * @returns the latest entries, and whether it did
+   */
   async restore(): Promise<{
     readonly entries: readonly PolicyAuditEntry[]
     readonly isApplied: boolean
@@ -66,7 +69,11 @@ export class PolicyLog {
     return { entries, isApplied }
   }
 
-  /** Resolves when it is stored. @param applied the rules it leads to. @throws StorageError (by way of the promise) */
+  /**
+   * Resolves when it is stored.
+   * @param applied the rules it leads to.
+   * @throws StorageError (by way of the promise)
+   */
   async write(entry: PolicyAuditEntry, applied?: PolicySettings): Promise<void> {
     const { logs } = this.#storage() ?? {}
     if (logs === undefined) return
@@ -78,7 +85,10 @@ export class PolicyLog {
   }
 }
 
-/** Without its rules, a node would show what they hide. @throws StorageError */
+/**
+ * Without its rules, a node would show what they hide.
+ * @throws StorageError
+ */
 function stateOf(text: string): State {
   try {
     return JSON.parse(text) as State

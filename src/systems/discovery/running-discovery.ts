@@ -1,4 +1,7 @@
-/** Discovery of a running node: the functions that answer questions, and the streams it publishes and follows. */
+/**
+ * Discovery of a running node: the functions that answer questions, and the streams it publishes
+ * and follows.
+ */
 
 import { governedNames, type PolicySettings, viewerDenial } from '../../authorization/index.ts'
 import { float } from '../../wire/index.ts'
@@ -27,7 +30,10 @@ export interface Discovery {
   readonly policy: PolicySettings
   readonly replaceRules: Namespaces['replaceRules']
   readonly checkRules: Namespaces['checkRules']
-  /** Has the resolver begin anew. @returns how many entries it has then; undefined: the node is no resolver */
+  /**
+   * Has the resolver begin anew.
+   * @returns how many entries it has then; undefined: the node is no resolver
+   */
   resync(): number | undefined
 }
 
@@ -216,7 +222,10 @@ function reviewCatalog({ env, visibility }: SystemHost, fabric: FabricHost | und
     )
 }
 
-/** A node that uses hubs knows its own cluster only: a hub answers questions about more, by the rules that the hub has. */
+/**
+ * A node that uses hubs knows its own cluster only: a hub answers questions about more, by the
+ * rules that the hub has.
+ */
 const OF_ALL_CLUSTERS: ReadonlySet<string> = new Set([
   'catalog_query',
   'cluster_map_v2',

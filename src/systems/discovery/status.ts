@@ -1,6 +1,6 @@
 /**
- * What is shown of discovery's streams and stores, over HTTP and by `resolver_cache_stats`. A part that is switched off is shown with its
- * settings and zeros.
+ * What is shown of discovery's streams and stores, over HTTP and by `resolver_cache_stats`. A part
+ * that is switched off is shown with its settings and zeros.
  */
 import type { Clock } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'

@@ -1,4 +1,7 @@
-/** Answers by name and type. They stay as long as what they were made from, so that a question asked often costs a look into a map. */
+/**
+ * Answers by name and type. They stay as long as what they were made from, so that a question asked
+ * often costs a look into a map.
+ */
 import type { Settings } from '../../settings/index.ts'
 import type { Directory } from './directory.ts'
 import type { Answered, Question } from './message.ts'

@@ -1,4 +1,7 @@
-/** Asks a DNS server one question, over UDP or TCP: to see what a gateway answers, whatever the resolver of the machine does. */
+/**
+ * Asks a DNS server one question, over UDP or TCP: to see what a gateway answers, whatever the
+ * resolver of the machine does.
+ */
 import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { connect, isIPv6 } from 'node:net'

@@ -1,8 +1,9 @@
 /**
  * The UDP side of the gateway: a socket for each address that it answers from.
  *
- * An answer must come from the address that was asked (RFC 2181, 4.1), and a socket that listens on all addresses leaves the choice to the
- * kernel. So a wildcard host stands for the addresses of this machine, and `refresh` follows those that come and go.
+ * An answer must come from the address that was asked (RFC 2181, 4.1), and a socket that listens on
+ * all addresses leaves the choice to the kernel. So a wildcard host stands for the addresses of
+ * this machine, and `refresh` follows those that come and go.
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -24,7 +25,10 @@ export class Datagrams {
     for (const socket of sockets.values()) this.#answer(socket)
   }
 
-  /** @param port 0: any that is free at all addresses. @throws Error if it is taken (by way of the promise) */
+  /**
+   * @param port 0: any that is free at all addresses.
+   * @throws Error if it is taken (by way of the promise)
+   */
   static async open(port: number, options: DatagramOptions): Promise<Datagrams> {
     for (let attempt = 1; ; attempt++) {
       const sockets = new Map<string, Socket>()
@@ -32,7 +36,8 @@ export class Datagrams {
       try {
         for (const address of addressesOf(options)) {
           const socket = await bind(address, bound).catch((error: NodeJS.ErrnoException) => {
-            // While a machine starts, it lists IPv6 addresses that it can not use yet. They are tried with the next refresh.
+            // While a machine starts, it lists IPv6 addresses that it can not use yet. They are
+            // tried with the next refresh.
             if (isWildcard(options.host) && error.code === 'EADDRNOTAVAIL') return undefined
             throw error
           })

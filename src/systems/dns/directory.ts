@@ -1,4 +1,7 @@
-/** What the catalog offers, by the names that the DNS has for it: made when somebody asks, and again when the catalog has changed. */
+/**
+ * What the catalog offers, by the names that the DNS has for it: made when somebody asks, and again
+ * when the catalog has changed.
+ */
 import { isIP } from 'node:net'
 import {
   governedNames,
@@ -23,7 +26,10 @@ export interface DirectoryDeps {
   readonly viewer: Viewer
 }
 
-/** A busy catalog changes many times a second, and a large one takes long to read: it may take one part in so many of the time. */
+/**
+ * A busy catalog changes many times a second, and a large one takes long to read: it may take one
+ * part in so many of the time.
+ */
 const STANDS_MS_MIN = 100
 const WORK_SHARE = 20
 /** Nodes that are gone are left out after this time. */
@@ -56,7 +62,10 @@ export class Directory {
     return this.#current().addresses
   }
 
-  /** Undefined: nothing has that name. Empty: names below it exist, or all nodes that have it are gone. */
+  /**
+   * Undefined: nothing has that name. Empty: names below it exist, or all nodes that have it are
+   * gone.
+   */
   find(asked: AskedName): readonly Endpoint[] | undefined {
     const index = this.#current()
     const endpoints = index.find(asked)

@@ -133,7 +133,10 @@ class Responder {
   }
 }
 
-/** Answers the questions of a connection one after another. Who does not read its answers is asked to wait. */
+/**
+ * Answers the questions of a connection one after another. Who does not read its answers is asked
+ * to wait.
+ */
 function converse(socket: Socket, reply: (message: Buffer) => Buffer | undefined): void {
   let rest = Buffer.alloc(0)
 

@@ -1,8 +1,8 @@
 /**
  * Chooses and opens the two ports of the gateway.
  *
- * A client repeats a truncated answer's question over TCP, at the number of the UDP port (RFC 7766, 5). So a port that the settings leave open
- * gets the number of the other one.
+ * A client repeats a truncated answer's question over TCP, at the number of the UDP port (RFC 7766,
+ * 5). So a port that the settings leave open gets the number of the other one.
  */
 import type { Server } from 'node:net'
 import { listenAdvice } from '../../base/index.ts'
@@ -24,8 +24,8 @@ class DnsListenError extends MpregError {
 const FREE_PORTS_TRIED_MAX = 20
 
 /**
- * Makes `server` listen and opens the UDP sockets. The two numbers differ only if the settings name two, or if they name one that is taken for
- * the other transport.
+ * Makes `server` listen and opens the UDP sockets. The two numbers differ only if the settings name
+ * two, or if they name one that is taken for the other transport.
  * @throws DnsListenError (by way of the promise); then nothing is left open
  */
 export async function listenOnBoth(

@@ -5,7 +5,9 @@ const QUESTION = Buffer.from(
   '123401000001000000000000037765620473686f70056d707265670000010001',
   'hex',
 )
-/** Where the header says how many questions, answers, authorities and additional records there are. */
+/**
+ * Where the header says how many questions, answers, authorities and additional records there are.
+ */
 const COUNTS = [4, 6, 8, 10]
 
 describe('a question of the DNS', () => {

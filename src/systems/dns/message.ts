@@ -1,4 +1,7 @@
-/** Messages of the DNS: what is read of a question, and how its answer is put together from records that are encoded already. */
+/**
+ * Messages of the DNS: what is read of a question, and how its answer is put together from records
+ * that are encoded already.
+ */
 import { decode } from 'dns-packet'
 
 export interface Question {
@@ -59,7 +62,10 @@ const QUESTION_BYTES_MIN = 5
 /** The same, life and length. */
 const RECORD_BYTES_MIN = 11
 
-/** The first question; undefined: there is none, or it is an answer. @throws Error for what is no message of the DNS */
+/**
+ * The first question; undefined: there is none, or it is an answer.
+ * @throws Error for what is no message of the DNS
+ */
 export function readQuestion(message: Buffer): Question | undefined {
   checkCounts(message)
   const { additionals = [], flags = 0, id = 0, questions = [], type } = decode(message)
@@ -84,7 +90,8 @@ export function readQuestion(message: Buffer): Question | undefined {
 }
 
 /**
- * The reader of messages makes room for as many entries as the header promises: a few bytes could cost half a megabyte.
+ * The reader of messages makes room for as many entries as the header promises: a few bytes could
+ * cost half a megabyte.
  * @throws RangeError for more than the message has room for
  */
 function checkCounts(message: Buffer): void {
@@ -109,7 +116,10 @@ function endOfQuestion(message: Buffer): number {
   return at + 5
 }
 
-/** @param isDatagram it has to fit into one. @param first of the answers, which are sent in turn */
+/**
+ * @param isDatagram it has to fit into one.
+ * @param first of the answers, which are sent in turn
+ */
 export function writeAnswer(
   question: Question,
   { answers, authority, code, offersRecursion = true }: Answered,

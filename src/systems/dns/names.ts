@@ -1,4 +1,6 @@
-/** Names of the DNS, and what they stand for in the fabric: services, functions, queues and nodes. */
+/**
+ * Names of the DNS, and what they stand for in the fabric: services, functions, queues and nodes.
+ */
 import { createHash } from 'node:crypto'
 
 export interface AskedName {
@@ -35,7 +37,10 @@ const KINDS = new Map([
   ['_queue', 'queue'],
 ] as const)
 
-/** The longest zone that a name lies in; undefined: it lies in none. @param zones in lower case */
+/**
+ * The longest zone that a name lies in; undefined: it lies in none.
+ * @param zones in lower case
+ */
 export function zonedName(name: string, zones: readonly string[]): ZonedName | undefined {
   const lower = name.toLowerCase()
   const zone = zones
@@ -74,7 +79,10 @@ export function nodeLabel(nodeId: string): string {
     : `sha-${base32(createHash('sha256').update(nodeId).digest()).slice(0, 32)}`
 }
 
-/** The id of a node from its label; undefined: the label is of no node, or has only a part of its id. */
+/**
+ * The id of a node from its label; undefined: the label is of no node, or has only a part of its
+ * id.
+ */
 export function nodeIdOf(label: string): string | undefined {
   if (!label.toLowerCase().startsWith('b32-')) return /^[a-z0-9-]+$/.test(label) ? label : undefined
   const digits = [...label.slice(4).toLowerCase()].map((character) => ALPHABET.indexOf(character))

@@ -1,4 +1,7 @@
-/** Services of the program that runs the node: their health is checked, and they end with the process. */
+/**
+ * Services of the program that runs the node: their health is checked, and they end with the
+ * process.
+ */
 import { connect } from 'node:net'
 import {
   type Cancel,
@@ -21,7 +24,10 @@ export interface ServiceInit {
   readonly protocol?: string | undefined
   /** Host names and addresses. Default: the one by which other nodes reach this one. */
   readonly targets?: readonly string[] | undefined
-  /** Default: the port accepts connections. False: nothing is checked, and `setHealthy` alone decides. */
+  /**
+   * Default: the port accepts connections. False: nothing is checked, and `setHealthy` alone
+   * decides.
+   */
   readonly check?: ServiceCheck | false | undefined
   readonly scope?: 'local' | 'zone' | 'region' | 'global' | undefined
   readonly tags?: readonly string[] | undefined
@@ -48,7 +54,10 @@ export interface OwnService {
 }
 
 export interface NodeServices {
-  /** Announces a server by its name, and for as long as it is well. @throws InvalidOptionError, QueryError */
+  /**
+   * Announces a server by its name, and for as long as it is well.
+   * @throws InvalidOptionError, QueryError
+   */
   register(service: ServiceInit): OwnService
   list(): readonly Registered[]
 }

@@ -15,7 +15,10 @@ const TEXT_BYTES_MAX = 255
 /** Protocols that run over TCP. */
 const OVER_TCP: ReadonlySet<string> = new Set(['tcp', 'tcps', 'ws', 'wss'])
 
-/** @param type of the question. @param protocol of its name; undefined: there are no SRV records */
+/**
+ * @param type of the question.
+ * @param protocol of its name; undefined: there are no SRV records
+ */
 export function recordsOf(
   endpoints: readonly Endpoint[],
   type: string,

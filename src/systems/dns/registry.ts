@@ -1,6 +1,6 @@
 /**
- * The services of this node: those that clients registered, which stay over a restart, and those of the program that runs the node, which end with it.
- * A service is announced while it is well.
+ * The services of this node: those that clients registered, which stay over a restart, and those of
+ * the program that runs the node, which end with it. A service is announced while it is well.
  */
 import type { Clock, LogScope, Random } from '../../base/index.ts'
 import type { Announcer } from '../../fabric/index.ts'
@@ -68,7 +68,11 @@ export class Registry {
     return this.list().flatMap(({ service, trouble }) => (trouble === undefined ? service : []))
   }
 
-  /** Registers a service in the place of one with the same key. It is stored first, if the node has a storage. @throws QueryError, StorageError */
+  /**
+   * Registers a service in the place of one with the same key. It is stored first, if the node has
+   * a storage.
+   * @throws QueryError, StorageError
+   */
   async keep(service: Service): Promise<Registered> {
     this.#checkRoom(service)
     const { keys } = this.#deps.storage() ?? {}
@@ -76,7 +80,11 @@ export class Registry {
     return this.add(service)
   }
 
-  /** The same until the node ends. @param reason why it is not announced yet. @throws QueryError */
+  /**
+   * The same until the node ends.
+   * @param reason why it is not announced yet.
+   * @throws QueryError
+   */
   add(service: Service, reason?: string): Registered {
     this.#checkRoom(service)
     const { clock, log, random } = this.#deps

@@ -1,4 +1,7 @@
-/** What the dashboard lists: the services of the fabric, whether each is found, and what the gateway of this node has done. */
+/**
+ * What the dashboard lists: the services of the fabric, whether each is found, and what the gateway
+ * of this node has done.
+ */
 
 import { governedNames, type Viewer, viewerDenial } from '../../authorization/index.ts'
 import { hostForUrl } from '../../base/index.ts'

@@ -1,4 +1,6 @@
-/** A service as it is registered: any server with a name, also one that is no part of the fabric. */
+/**
+ * A service as it is registered: any server with a name, also one that is no part of the fabric.
+ */
 import { isIP } from 'node:net'
 import type { Offer } from '../../fabric/index.ts'
 import {
@@ -17,7 +19,10 @@ const NAMESPACE_MAX = 180
 const TARGETS_MAX = 1_000
 const SIXTEEN_BITS = 0xffff
 
-/** The service that a request describes, complete and in order. @throws QueryError naming what is wrong, and what is right */
+/**
+ * The service that a request describes, complete and in order.
+ * @throws QueryError naming what is wrong, and what is right
+ */
 export function serviceOf(fields: QueryFields): Service {
   const name = queryText(fields.name)
   if (!LABEL.test(name))

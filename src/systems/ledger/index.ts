@@ -1,8 +1,9 @@
 /**
  * ledger: records that nobody can change unnoticed, in the format of the Python implementation.
  *
- * chain/ has transactions, blocks and chains, and how they are stored: start at transaction.ts and chain.ts. dao/ is an organisation that votes and has its
- * decisions on record, queue/ a queue that accounts for itself, bridge/ several of them joined.
+ * chain/ has transactions, blocks and chains, and how they are stored: start at transaction.ts and
+ * chain.ts. dao/ is an organisation that votes and has its decisions on record, queue/ a queue that
+ * accounts for itself, bridge/ several of them joined.
  */
 export {
   type BridgeOptions,

@@ -1,4 +1,7 @@
-/** What the cluster has agreed on, by key: the values that no later one has seen, and the proposals that brought them. */
+/**
+ * What the cluster has agreed on, by key: the values that no later one has seen, and the proposals
+ * that brought them.
+ */
 import { emptyClock, mergeClocks, type VectorClock } from '../../base/index.ts'
 import type { Ballot } from './ballot.ts'
 import { clockOf, type StateValue, withValue } from './conflicts.ts'

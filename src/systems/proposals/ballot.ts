@@ -1,7 +1,9 @@
 /** One proposal and the votes on it. */
 import type { ConsensusProposal } from '../../wire/index.ts'
 
-/** `pending`: without a vote. `proposed`: with votes. `timeout`: it did not get its votes in time. */
+/**
+ * `pending`: without a vote. `proposed`: with votes. `timeout`: it did not get its votes in time.
+ */
 export type ProposalStatus = 'pending' | 'proposed' | 'committed' | 'rejected' | 'timeout'
 
 /** What a program sees of a proposal. */
@@ -41,7 +43,10 @@ export function votesOf({ votes }: Ballot, isFor: boolean): string[] {
   return [...votes].flatMap(([voter, vote]) => (vote === isFor ? voter : []))
 }
 
-/** @param voters nodes that can vote: with all of them against it, or too few, a proposal is rejected */
+/**
+ * @param voters nodes that can vote: with all of them against it, or too few, a proposal is
+ *   rejected
+ */
 export function statusAfterVote(ballot: Ballot, voters: ReadonlySet<string>): ProposalStatus {
   const { required_votes: required } = ballot.frame
   const votes = votesOf(ballot, true).length
@@ -51,7 +56,8 @@ export function statusAfterVote(ballot: Ballot, voters: ReadonlySet<string>): Pr
 }
 
 /**
- * Votes that commit a proposal. Python nodes round down, so that with 0.6 one vote of three nodes is enough.
+ * Votes that commit a proposal. Python nodes round down, so that with 0.6 one vote of three nodes
+ * is enough.
  * @param isMajority more than half instead, whatever the threshold
  */
 export function requiredVotes(nodes: number, threshold: number, isMajority: boolean): number {

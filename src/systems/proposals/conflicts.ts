@@ -1,6 +1,7 @@
 /**
- * Values that were agreed without knowledge of each other, and the rules by which they become one. Vector clocks show which value has seen which
- * (see base/vector-clock.ts). What all nodes compute from the same values is the same, in whatever order these came.
+ * Values that were agreed without knowledge of each other, and the rules by which they become one.
+ * Vector clocks show which value has seen which (see base/vector-clock.ts). What all nodes compute
+ * from the same values is the same, in whatever order these came.
  */
 import { type CausalOrder, compareClocks, isObject, type VectorClock } from '../../base/index.ts'
 import { canonicalJson } from '../../wire/index.ts'
@@ -14,7 +15,10 @@ export const CONFLICT_POLICIES = [
 ] as const
 export type ConflictPolicy = (typeof CONFLICT_POLICIES)[number]
 
-/** What a value is, for `merge_values`: sets are united, counters added, maps merged by key; of all others the last write wins. */
+/**
+ * What a value is, for `merge_values`: sets are united, counters added, maps merged by key; of all
+ * others the last write wins.
+ */
 export const STATE_TYPES = [
   'simple_value',
   'set_state',
@@ -38,11 +42,17 @@ export interface ConflictRule {
   readonly policy?: ConflictPolicy | undefined
   /** Default: `simple_value`. */
   readonly type?: StateType | undefined
-  /** Comes before the policy, which takes over when it throws. It must return the same for the same values, on every node. */
+  /**
+   * Comes before the policy, which takes over when it throws. It must return the same for the same
+   * values, on every node.
+   */
   readonly resolve?: ((values: readonly StateValue[]) => unknown) | undefined
 }
 
-/** `concurrent`: the two are in conflict. @internal */
+/**
+ * `concurrent`: the two are in conflict.
+ * @internal
+ */
 export function causalOrder(one: StateValue, other: StateValue): CausalOrder {
   return compareClocks(clockOf(one), clockOf(other))
 }
@@ -53,7 +63,10 @@ export function clockOf({ clock, nodeId, timestamp }: StateValue): VectorClock {
   return { [nodeId]: Math.max(1, Math.floor(timestamp * 1000)) }
 }
 
-/** Values that no other has seen, with one more. The earlier list itself, if the new value is outdated. */
+/**
+ * Values that no other has seen, with one more. The earlier list itself, if the new value is
+ * outdated.
+ */
 export function withValue(values: readonly StateValue[], added: StateValue): readonly StateValue[] {
   const kept: StateValue[] = []
   for (const value of values) {

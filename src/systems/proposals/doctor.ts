@@ -1,4 +1,7 @@
-/** The doctor's rule for proposals: one that can not get the votes it needs any more, or did not get them in time. */
+/**
+ * The doctor's rule for proposals: one that can not get the votes it needs any more, or did not get
+ * them in time.
+ */
 import {
   commands,
   doctorOf,

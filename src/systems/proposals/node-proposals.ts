@@ -11,16 +11,26 @@ export interface NodeProposals {
    * @throws ProposalError, EncodingError
    */
   propose(key: string, value: unknown, options?: ProposeOptions): Proposal
-  /** Votes in the name of this node. False: the proposal is unknown or has ended, or this node has voted. */
+  /**
+   * Votes in the name of this node. False: the proposal is unknown or has ended, or this node has
+   * voted.
+   */
   vote(proposalId: string, isFor: boolean): boolean
   /**
-   * Votes on proposals for these keys as `judge` says, on those of this node too. It returns undefined to leave the vote to others.
+   * Votes on proposals for these keys as `judge` says, on those of this node too. It returns
+   * undefined to leave the vote to others.
    * @returns ends it
    */
   judge(keys: string, judge: ProposalJudge): Cancel
-  /** How values that were agreed at the same time become one. All nodes need the same rules. @returns ends it */
+  /**
+   * How values that were agreed at the same time become one. All nodes need the same rules.
+   * @returns ends it
+   */
   settle(keys: string, rule: ConflictRule): Cancel
-  /** Calls `listener` with each value that is agreed from now on. @returns ends it */
+  /**
+   * Calls `listener` with each value that is agreed from now on.
+   * @returns ends it
+   */
   onAgreed(keys: string, listener: (value: unknown, key: string) => void): Cancel
   /** The agreed value; undefined: there is none. */
   agreed(key: string): unknown

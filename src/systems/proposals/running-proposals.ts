@@ -1,8 +1,9 @@
 /**
  * Proposals and votes of a running node.
  *
- * A node sends its proposals and votes to all linked nodes of its cluster. Nodes of this implementation pass on what is new to them, and what is
- * open or agreed to nodes that come later: so it reaches those without a link to the sender. Python nodes do neither.
+ * A node sends its proposals and votes to all linked nodes of its cluster. Nodes of this
+ * implementation pass on what is new to them, and what is open or agreed to nodes that come later:
+ * so it reaches those without a link to the sender. Python nodes do neither.
  */
 import {
   type Cancel,
@@ -289,7 +290,10 @@ export class RunningProposals implements System<NodeProposals> {
     else if (this.#count(ballot, copiedText(voter), vote)) this.#passOn(frame, from, voter)
   }
 
-  /** Undefined: a frame that is for this node, and that its sender can send. @param of who made it */
+  /**
+   * Undefined: a frame that is for this node, and that its sender can send.
+   * @param of who made it
+   */
   #objection(from: string, cluster: string, of: string): Ignored | undefined {
     const { links } = this.#joined()
     if (cluster !== this.#clusterId || links.clusterOf(from) !== this.#clusterId)
@@ -430,7 +434,9 @@ export class RunningProposals implements System<NodeProposals> {
     return state === 'failed' || state === 'left'
   }
 
-  /** Nodes of this cluster that can vote: Python nodes, and those that have proposals switched on. */
+  /**
+   * Nodes of this cluster that can vote: Python nodes, and those that have proposals switched on.
+   */
   #voters(): Set<string> {
     const { catalog, links, nodeId } = this.#joined()
     const clusterId = this.#clusterId
@@ -481,7 +487,9 @@ export class RunningProposals implements System<NodeProposals> {
     }
   }
 
-  /** Sends a node that was not there what it has missed, as soon as it is linked and known to vote. */
+  /**
+   * Sends a node that was not there what it has missed, as soon as it is linked and known to vote.
+   */
   #inform(id: string): void {
     const { links, nodeId } = this.#joined()
     if (this.#informed.has(id) || !links.isConnected(id) || !this.#voters().has(id)) return
@@ -587,7 +595,10 @@ function keptProposal(frame: ConsensusProposal): ConsensusProposal {
   }
 }
 
-/** How long a proposal stays open here. Where the two clocks do not fit together, as long as its proposer keeps it open. */
+/**
+ * How long a proposal stays open here. Where the two clocks do not fit together, as long as its
+ * proposer keeps it open.
+ */
 function lifetimeSeconds(
   { consensus_deadline: deadline, proposed_value: { timestamp } }: ConsensusProposal,
   now: number,

@@ -1,4 +1,7 @@
-/** How a node takes part in the queues of the fabric: what it sends, receives and knows of other nodes. It is made when the node joins. */
+/**
+ * How a node takes part in the queues of the fabric: what it sends, receives and knows of other
+ * nodes. It is made when the node joins.
+ */
 import type { NodeStorage } from '../../storage/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import type { Queue } from './core/queue.ts'
@@ -20,7 +23,10 @@ import { followingQueue } from './remote/moved-subscriptions.ts'
 import type { QueueCatalog } from './remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from './remote/unavailable-queues.ts'
 
-/** After a link was made, until its node is asked for queues that are away: it has to announce itself first. */
+/**
+ * After a link was made, until its node is asked for queues that are away: it has to announce
+ * itself first.
+ */
 const LEARN_MS = 500
 /** Of messages that go to the queue of another node together: links must stay free for others. */
 const MOVED_BYTES_MAX = 256 * 1024
@@ -88,7 +94,11 @@ export class JoinedQueues {
     this.lost = new LostQueues(catalog)
   }
 
-  /** Resolves when linked nodes know of what has changed here, and this node of what has changed there. @param sought a queue that is not known here: a hub may know it */
+  /**
+   * Resolves when linked nodes know of what has changed here, and this node of what has changed
+   * there.
+   * @param sought a queue that is not known here: a hub may know it
+   */
   synced(sought?: string): Promise<void> | undefined {
     const synced = this.fabric.synced()
     return sought === undefined || this.#found === undefined

@@ -1,4 +1,6 @@
-/** What only a node with queues of its own needs. It is loaded for the first such node of a process. */
+/**
+ * What only a node with queues of its own needs. It is loaded for the first such node of a process.
+ */
 import { queueFunctions } from './functions/queue-functions.ts'
 import { createNodeQueues } from './local/node-queues.ts'
 import { QueueMerging } from './merging/merging.ts'

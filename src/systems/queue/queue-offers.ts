@@ -37,7 +37,10 @@ export class QueueOffers {
     this.#announcer = announcer
   }
 
-  /** What only this node has stays known: its messages have to be acknowledged, and others could not keep them. */
+  /**
+   * What only this node has stays known: its messages have to be acknowledged, and others could not
+   * keep them.
+   */
   list() {
     return this.#all
       .filter((queue) => !this.#isOut || queue.shared === undefined)

@@ -182,7 +182,10 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
     }
   }
 
-  /** The node to which a consumer is connected, as far as this one knows, and the address of its machine. */
+  /**
+   * The node to which a consumer is connected, as far as this one knows, and the address of its
+   * machine.
+   */
   #placeOf({ connectionId: id, remote }: Caller): { node: string; address: string } {
     if (this.#joined?.fabric.links.isConnected(id) === true) return { node: id, address: '' }
     return { node: this.#host.nodeId(), address: id === '' ? '' : remote.replace(/:\d+$/, '') }

@@ -1,4 +1,7 @@
-/** The doctor's rule for slow clusters. Those that refuse or can not be reached have rules of every node. */
+/**
+ * The doctor's rule for slow clusters. Those that refuse or can not be reached have rules of every
+ * node.
+ */
 import {
   doctorOf,
   type Examination,
@@ -26,7 +29,10 @@ const recoveryFacts = record({
 })
 export type RecoveryFacts = FactsOf<typeof recoveryFacts>
 
-/** An answer that this node read late, because its event loop or its machine was busy, shows nothing about the other cluster. */
+/**
+ * An answer that this node read late, because its event loop or its machine was busy, shows nothing
+ * about the other cluster.
+ */
 function isOwnDelay(
   { limit_ms: limit, round_trip_ms: ms }: SlowCluster,
   delayMs: number | null,

@@ -1,6 +1,6 @@
 /**
- * What is wrong with another cluster, and what is done about it. The measures are those of links, dialling, failure detection and routing: this
- * decides nothing for them, but names what they do.
+ * What is wrong with another cluster, and what is done about it. The measures are those of links,
+ * dialling, failure detection and routing: this decides nothing for them, but names what they do.
  */
 import type { DialExplanation } from '../../fabric/index.ts'
 
@@ -30,7 +30,10 @@ export type Condition = (typeof CONDITIONS)[number]
 export interface SeenNode {
   readonly nodeId: string
   readonly isLinked: boolean
-  /** The link is open, and nothing is sent over it: failure detection found the node dead, or the breaker of the link is open. */
+  /**
+   * The link is open, and nothing is sent over it: failure detection found the node dead, or the
+   * breaker of the link is open.
+   */
   readonly isSilent: boolean
   /** It did not answer the last probe, and has time to do so. */
   readonly isSuspect: boolean
@@ -64,7 +67,9 @@ export interface Circumstances {
   readonly way: readonly string[] | undefined
   /** A round trip above this is slow. */
   readonly slowMs: number
-  /** What a round trip takes that was measured just now; undefined: the figures of the links hold. */
+  /**
+   * What a round trip takes that was measured just now; undefined: the figures of the links hold.
+   */
   readonly measuredMs: number | undefined
   /** It was slow when last looked at. */
   readonly wasSlow: boolean

@@ -1,4 +1,7 @@
-/** What the dashboard shows of other clusters that are in trouble: what failed, what is done about it, and what comes next. */
+/**
+ * What the dashboard shows of other clusters that are in trouble: what failed, what is done about
+ * it, and what comes next.
+ */
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import { REASONS } from './explain.ts'
 import type { Recovery } from './recovery.ts'

@@ -1,6 +1,7 @@
 /**
- * Watches the links to other clusters, and has calls avoid a slow one. Each step of a recovery is logged, counted, and kept for explanations; what
- * dials, probes and reroutes are the parts of the fabric that always do.
+ * Watches the links to other clusters, and has calls avoid a slow one. Each step of a recovery is
+ * logged, counted, and kept for explanations; what dials, probes and reroutes are the parts of the
+ * fabric that always do.
  */
 import type { Cancel, Clock, LogScope, Timers } from '../../base/index.ts'
 import { logOncePer } from '../../telemetry/index.ts'
@@ -267,7 +268,9 @@ export class RunningRecovery implements System<NodeRecovery> {
     )
   }
 
-  /** Its nodes have left, or are no longer dialled. A node whose cluster was not known has named it. */
+  /**
+   * Its nodes have left, or are no longer dialled. A node whose cluster was not known has named it.
+   */
   #noteGone(recovery: Recovery, now: number): void {
     const fabric = this.#fabric
     const { judgement, subject } = recovery

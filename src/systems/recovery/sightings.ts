@@ -1,4 +1,7 @@
-/** What this node sees of the nodes of other clusters, read from links, dialling and failure detection. */
+/**
+ * What this node sees of the nodes of other clusters, read from links, dialling and failure
+ * detection.
+ */
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { ConnectionEvent } from '../../fabric/index.ts'
 import type { FabricHost } from '../contract/index.ts'
@@ -41,7 +44,10 @@ export class Sightings {
     ]
   }
 
-  /** The cluster of a node, or its URL. @param detail of a refused dial: it may name the cluster */
+  /**
+   * The cluster of a node, or its URL.
+   * @param detail of a refused dial: it may name the cluster
+   */
   subjectOf(id: string, detail = ''): string {
     const refusedBy = REFUSING_CLUSTER.exec(detail)?.[1]
     if (refusedBy !== undefined && !this.#clusters.has(id)) remember(this.#clusters, id, refusedBy)

@@ -1,6 +1,7 @@
 /**
- * How long a round trip to a cluster takes now. The figures of links follow a change slowly, and a link that is hardly used was measured long ago. So when
- * one answer takes long, all links to its cluster are measured at once, and again: a node that stood still for a moment is no slow way.
+ * How long a round trip to a cluster takes now. The figures of links follow a change slowly, and a
+ * link that is hardly used was measured long ago. So when one answer takes long, all links to its
+ * cluster are measured at once, and again: a node that stood still for a moment is no slow way.
  */
 import type { Clock } from '../../base/index.ts'
 

@@ -1,17 +1,21 @@
 /**
  * Aggregation: when one metric goes wrong in many places, that is one story and not many.
  *
- * The first alert on a metric is sent by itself. A second one within the window opens an aggregate, which is sent at once. After that, alerts on
- * that metric are only counted, and sent once per window. A higher severity is sent at once too: an earlier warning must not delay a critical
- * alert by five minutes. An aggregate closes after a window without news, or when all its alerts
- * are resolved.
+ * The first alert on a metric is sent by itself. A second one within the window opens an aggregate,
+ * which is sent at once. After that, alerts on that metric are only counted, and sent once per
+ * window. A higher severity is sent at once too: an earlier warning must not delay a critical alert
+ * by five minutes. An aggregate closes after a window without news, or when all its alerts are
+ * resolved.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { Alert } from '../../wire/index.ts'
 import type { AlertAggregate } from './notification.ts'
 import { bareAlert, higherSeverity, severityRank } from './records.ts'
 
-/** `closed`: no more will be said of it. `settled`: it was closed before, and now its last alert is resolved. */
+/**
+ * `closed`: no more will be said of it. `settled`: it was closed before, and now its last alert is
+ * resolved.
+ */
 export type AggregateNews = 'opened' | 'updated' | 'closed' | 'settled'
 
 export interface AggregateReport {
@@ -66,7 +70,8 @@ export class Aggregation {
   }
 
   /**
-   * Takes a new alert: the aggregate it is part of now, or undefined if it should be sent by itself.
+   * Takes a new alert: the aggregate it is part of now, or undefined if it should be sent by
+   * itself.
    * @param active the alerts there are besides it
    * @param channelsOf where an alert would be sent by itself
    */
@@ -155,7 +160,8 @@ export class Aggregation {
 
   #include(group: Group, alert: Alert, channels: readonly string[]): void {
     const former = this.#groups.get(alert.alert_id)
-    // It took the place of one in an aggregate that has closed since: only one of the two would ever hear of its end.
+    // It took the place of one in an aggregate that has closed since: only one of the two would
+    // ever hear of its end.
     if (former !== undefined && former !== group) this.#release(former, alert.alert_id)
     if (group.clusters.size < CLUSTERS_MAX) group.clusters.add(alert.cluster_id)
     group.unresolved.add(alert.alert_id)

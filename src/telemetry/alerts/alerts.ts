@@ -1,10 +1,12 @@
 /**
- * Threshold alerts: each record of measurements is held against the limits, and what goes beyond becomes an alert with a life.
+ * Threshold alerts: each record of measurements is held against the limits, and what goes beyond
+ * becomes an alert with a life.
  *
  *     firing -> acknowledged -> resolved          (or straight from firing to resolved)
  *
- * There is at most one alert for a metric of a cluster. While it lasts its value is kept current; when the band changes, an alert of the new
- * band takes its place. Acknowledging hides it until it is over or gets worse. It resolves by itself when the value is well back.
+ * There is at most one alert for a metric of a cluster. While it lasts its value is kept current;
+ * when the band changes, an alert of the new band takes its place. Acknowledging hides it until it
+ * is over or gets worse. It resolves by itself when the value is well back.
  *
  * @example
  * const alerts = new Alerts(env, { thresholds: ALERT_PRESETS.production })
@@ -43,7 +45,10 @@ export interface AlertsOptions {
   readonly thresholds?: AlertThresholds
   /** Records with traffic before the throughput of a cluster is judged by its own normal. */
   readonly throughputSamplesMin?: number
-  /** What has the largest part in the figure of a cluster, as a part of a sentence. Its alert names it. */
+  /**
+   * What has the largest part in the figure of a cluster, as a part of a sentence. Its alert names
+   * it.
+   */
   readonly contributor?: (metric: AlertMetric, clusterId: string) => string | undefined
 }
 
@@ -113,7 +118,10 @@ export class Alerts {
     }
   }
 
-  /** Fires an alert about a node, which lasts until it is cleared; once, however often it is raised. Returns its id. */
+  /**
+   * Fires an alert about a node, which lasts until it is cleared; once, however often it is raised.
+   * Returns its id.
+   */
   raise(
     about: Pick<Alert, 'severity' | 'metric_name' | 'cluster_id' | 'node_id' | 'message'>,
   ): string {
@@ -135,7 +143,8 @@ export class Alerts {
 
   /**
    * Takes an alert off the active ones. Repeating it is fine and changes nothing.
-   * @throws AlertIdRequiredError when the id is empty, AlertNotFoundError when no such alert is active
+   * @throws AlertIdRequiredError when the id is empty, AlertNotFoundError when no such alert is
+   *   active
    */
   acknowledge(alertId: string, by: string, note?: string): AlertHistoryRecord {
     if (alertId === '') throw new AlertIdRequiredError()
@@ -165,8 +174,8 @@ export class Alerts {
   }
 
   /**
-   * Takes up what was acknowledged before the node started again. When a cause shows once more within `forMs`, its alert is acknowledged from the
-   * beginning, unless it is worse.
+   * Takes up what was acknowledged before the node started again. When a cause shows once more
+   * within `forMs`, its alert is acknowledged from the beginning, unless it is worse.
    */
   remember(acknowledged: readonly Acknowledged[], forMs: number): void {
     this.#rememberedUntilMs = this.#env.clock.monotonic() + forMs

@@ -1,4 +1,7 @@
-/** What each backend needs in the `config` of a channel. A backend checks it once more when it sends; here it is found before anything fires. */
+/**
+ * What each backend needs in the `config` of a channel. A backend checks it once more when it
+ * sends; here it is found before anything fires.
+ */
 import type { ConfigReader } from './config-reader.ts'
 import type { AlertBackendName, ChannelConfig } from './notification.ts'
 

@@ -1,4 +1,7 @@
-/** Ready-made channels, rules and policies for the common cases. What is not given is as in a settings file that does not give it. */
+/**
+ * Ready-made channels, rules and policies for the common cases. What is not given is as in a
+ * settings file that does not give it.
+ */
 import type { AlertSeverity } from '../../wire/index.ts'
 import type { AlertChannel, EscalationPolicy, RoutingRule } from './notification.ts'
 
@@ -63,7 +66,10 @@ export function webhookChannel(
   }
 }
 
-/** `firstChannels` are notified at once, `finalChannels` after five minutes without a reaction and again after an hour. */
+/**
+ * `firstChannels` are notified at once, `finalChannels` after five minutes without a reaction and
+ * again after an hour.
+ */
 export function basicEscalationPolicy(
   policyId: string,
   firstChannels: readonly string[],

@@ -1,7 +1,9 @@
 /**
- * Reads objects of unknown shape, collecting every problem with the place it is at instead of stopping at the first.
+ * Reads objects of unknown shape, collecting every problem with the place it is at instead of
+ * stopping at the first.
  *
- * Nothing is converted: the text `"10"` is no number. A reading method returns undefined when the value is absent or was reported.
+ * Nothing is converted: the text `"10"` is no number. A reading method returns undefined when the
+ * value is absent or was reported.
  */
 import { isObject, listedNames } from '../../base/index.ts'
 import { nearestName } from '../nearest-name.ts'

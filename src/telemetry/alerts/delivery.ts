@@ -1,8 +1,10 @@
 /**
- * One notification on its way to one channel: attempts, each with a deadline, and pauses between them.
+ * One notification on its way to one channel: attempts, each with a deadline, and pauses between
+ * them.
  *
- * What may pass by itself (no connection, no answer, a server in trouble) is tried again a second, two and four seconds later, or when the other
- * side asks for it. What would only be refused again is not.
+ * What may pass by itself (no connection, no answer, a server in trouble) is tried again a second,
+ * two and four seconds later, or when the other side asks for it. What would only be refused again
+ * is not.
  */
 import { type Env, pause } from '../../base/index.ts'
 import {
@@ -14,7 +16,10 @@ import {
 } from './notification.ts'
 
 const RETRY_DELAYS_MS: readonly number[] = [1_000, 2_000, 4_000]
-/** A server that asks for more patience is tried earlier: an alert that comes much later helps nobody. */
+/**
+ * A server that asks for more patience is tried earlier: an alert that comes much later helps
+ * nobody.
+ */
 const RETRY_AFTER_MAX_MS = 60_000
 /** For one attempt, unless the channel's config has a `timeout`, seconds. */
 const TIMEOUT_SECONDS = 30

@@ -1,7 +1,9 @@
 /**
- * From "this channel should hear of it" to a delivery: may it, how is it worded, and what came of it.
+ * From "this channel should hear of it" to a delivery: may it, how is it worded, and what came of
+ * it.
  *
- * Each delivery runs by itself. One channel that hangs or fails is a failed delivery of that channel and nothing to the others.
+ * Each delivery runs by itself. One channel that hangs or fails is a failed delivery of that
+ * channel and nothing to the others.
  */
 
 import type { Env, LogScope } from '../../base/index.ts'
@@ -109,10 +111,14 @@ export class Dispatcher {
       void this.#send(outlet, this.#word(outlet, 'trigger', alert, aggregate))
   }
 
-  /** Ends the incidents that were opened for an alert. Resolves after the first round, never rejects. */
+  /**
+   * Ends the incidents that were opened for an alert. Resolves after the first round, never
+   * rejects.
+   */
   async resolve(alert: Alert, aggregate: AlertAggregate | null): Promise<void> {
     const end = async (channelId: string, opened: Promise<boolean>): Promise<void> => {
-      // Not before the incident is open, or it would stay open for ever. Past the rate limit: it ends what the limit let through.
+      // Not before the incident is open, or it would stay open for ever. Past the rate limit: it
+      // ends what the limit let through.
       const isOpen = await opened
       const outlet = this.#outlets.get(channelId)
       if (!isOpen || outlet === undefined) return

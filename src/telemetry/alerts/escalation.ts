@@ -26,8 +26,8 @@ export function createEscalations(timers: Timers, maxSeconds: number) {
 
   return {
     /**
-     * Calls `notify` at each level of the policy, except for immediate channels. Replaces what was scheduled for `subjectId`. False if
-     * too many alerts escalate already.
+     * Calls `notify` at each level of the policy, except for immediate channels. Replaces what was
+     * scheduled for `subjectId`. False if too many alerts escalate already.
      */
     schedule(
       subjectId: string,
@@ -60,7 +60,10 @@ export function createEscalations(timers: Timers, maxSeconds: number) {
   }
 }
 
-/** The channels of a level; the default ones where it is there but names none, and none where it is not. */
+/**
+ * The channels of a level; the default ones where it is there but names none, and none where it is
+ * not.
+ */
 export function channelsOf(policy: EscalationPolicy, level: EscalationLevel): readonly string[] {
   const channels = policy.escalation_levels[level]
   return channels?.length === 0 ? policy.default_channels : (channels ?? [])

@@ -1,8 +1,9 @@
 /**
  * Hands alert events to whoever wants them, without ever waiting for one of them.
  *
- * Each subscriber has a queue of its own and is called from a timer: evaluating thresholds never runs foreign code, and a subscriber that hangs
- * holds up nobody but itself. Its queue is bounded; what it does not get to in time is dropped, oldest first.
+ * Each subscriber has a queue of its own and is called from a timer: evaluating thresholds never
+ * runs foreign code, and a subscriber that hangs holds up nobody but itself. Its queue is bounded;
+ * what it does not get to in time is dropped, oldest first.
  */
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 import type { AlertEvent } from './records.ts'

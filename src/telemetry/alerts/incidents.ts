@@ -1,8 +1,10 @@
 /**
- * Incidents that this node has opened at others, such as PagerDuty: each is resolved when its alert is over.
+ * Incidents that this node has opened at others, such as PagerDuty: each is resolved when its alert
+ * is over.
  *
- * An incident that nobody resolves stays open for ever, and later alerts of the same key join it without a call to anybody. So they outlive the node:
- * an observer stores them, and after a start `remember` takes them back.
+ * An incident that nobody resolves stays open for ever, and later alerts of the same key join it
+ * without a call to anybody. So they outlive the node: an observer stores them, and after a start
+ * `remember` takes them back.
  */
 import type { Alert } from '../../wire/index.ts'
 
@@ -49,7 +51,10 @@ export class Incidents {
     if (this.#alerts.size > ALERTS_MAX) this.#alerts.delete(oldest as string)
   }
 
-  /** Takes out the incidents of an alert. @returns for each channel whether it has one, once that is known */
+  /**
+   * Takes out the incidents of an alert.
+   * @returns for each channel whether it has one, once that is known
+   */
   take(alertId: string): Iterable<[channelId: string, opened: Promise<boolean>]> {
     const channels = this.#alerts.get(alertId)
     this.#alerts.delete(alertId)

@@ -1,8 +1,9 @@
 /**
  * Alerts: what is wrong (Alerts), and who is notified (Notifier).
  *
- * Start at alerts.ts for thresholds and the life of an alert, and at notifier.ts for the way to people. Both are pure over `Env`; what reaches the
- * outside are backends (see {@link AlertBackend}), which monitor/channels brings.
+ * Start at alerts.ts for thresholds and the life of an alert, and at notifier.ts for the way to
+ * people. Both are pure over `Env`; what reaches the outside are backends (see
+ * {@link AlertBackend}), which monitor/channels brings.
  */
 
 export { type Acknowledged, Alerts } from './alerts.ts'

@@ -1,6 +1,7 @@
 /**
- * The records of alert notification: where to (channel), when to whom (rule), and what if nobody reacts (escalation policy); how it is worded
- * (template); what came of it (delivery); and many alerts sent as one (aggregate).
+ * The records of alert notification: where to (channel), when to whom (rule), and what if nobody
+ * reacts (escalation policy); how it is worded (template); what came of it (delivery); and many
+ * alerts sent as one (aggregate).
  *
  * They stand in settings files and are shown to operators under these very names.
  */
@@ -17,7 +18,10 @@ export const ALERT_BACKENDS = [
 ] as const
 export type AlertBackendName = (typeof ALERT_BACKENDS)[number]
 
-/** What one backend needs to know for one channel. Much of it is secret: it is never logged, shown or put into an error. */
+/**
+ * What one backend needs to know for one channel. Much of it is secret: it is never logged, shown
+ * or put into an error.
+ */
 export type ChannelConfig = Readonly<Record<string, unknown>>
 
 export interface AlertChannel {
@@ -131,7 +135,10 @@ export interface AlertNotification {
   readonly channel_id: string
   /** URL of the node that sends it: each judges for itself. */
   readonly node?: string
-  /** `trigger` reports an alert; `resolve` ends it, and goes only to backends that keep incidents open. */
+  /**
+   * `trigger` reports an alert; `resolve` ends it, and goes only to backends that keep incidents
+   * open.
+   */
   readonly action: 'trigger' | 'resolve'
   /** The alert, or the aggregate in the shape of one. */
   readonly alert: Alert
@@ -153,11 +160,17 @@ export interface DeliveryOutcome {
   readonly retryAfterMs?: number
 }
 
-/** Brings notifications to one kind of place. It knows no rules and no limits; those are the notifier's. */
+/**
+ * Brings notifications to one kind of place. It knows no rules and no limits; those are the
+ * notifier's.
+ */
 export interface AlertBackend {
   /** It keeps incidents open, and wants to hear when one is over. */
   readonly keepsIncidents?: boolean
-  /** Settles when `signal` aborts. A refusal or a missing config value is an outcome; only what nobody foresaw rejects. */
+  /**
+   * Settles when `signal` aborts. A refusal or a missing config value is an outcome; only what
+   * nobody foresaw rejects.
+   */
   send(
     notification: AlertNotification,
     config: ChannelConfig,

@@ -1,11 +1,12 @@
 /**
  * The notifier: sends alerts to people.
  *
- * It sends a new alert by itself or as part of an aggregate (aggregation.ts), to the channels that its rules name (routing.ts). Channels have a rate
- * limit each, and work in parallel and independently (delivery.ts). If nobody reacts, it notifies more people (escalation.ts).
+ * It sends a new alert by itself or as part of an aggregate (aggregation.ts), to the channels that
+ * its rules name (routing.ts). Channels have a rate limit each, and work in parallel and
+ * independently (delivery.ts). If nobody reacts, it notifies more people (escalation.ts).
  *
- * It does no I/O: how a notification gets to Slack is a backend's business, and backends are handed in. Channel configs hold secrets and never
- * leave it other than to their backend.
+ * It does no I/O: how a notification gets to Slack is a backend's business, and backends are handed
+ * in. Channel configs hold secrets and never leave it other than to their backend.
  *
  * @example
  * const notifier = new Notifier(env, backends, readNotifierConfig(document))
@@ -82,7 +83,8 @@ export class Notifier {
     if (!this.#config.enabled || this.#isStopped) return
     const bare = bareAlert(alert)
     if (type === 'resolved') {
-      // An alert that merely changed its band stays part of its aggregate, until the one that took its place is known.
+      // An alert that merely changed its band stays part of its aggregate, until the one that took
+      // its place is known.
       if (alert.replaced_by === undefined) this.#end(alert.alert_id)
       else this.#attend(alert.alert_id)
       void this.#dispatcher.resolve(bare, null)
@@ -99,7 +101,8 @@ export class Notifier {
   }
 
   /**
-   * Takes back the incidents of an earlier run. Those whose alert has not fired again by then are resolved.
+   * Takes back the incidents of an earlier run. Those whose alert has not fired again by then are
+   * resolved.
    * @param ms after which a cause that lasts has shown again
    */
   remember(incidents: readonly Incident[], ms: number): void {

@@ -1,4 +1,7 @@
-/** At most so many events in any stretch of time: exact, unlike a token bucket, and remembering no more than the limit. */
+/**
+ * At most so many events in any stretch of time: exact, unlike a token bucket, and remembering no
+ * more than the limit.
+ */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 
 export type RateLimit = ReturnType<typeof createRateLimit>

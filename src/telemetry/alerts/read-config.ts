@@ -1,8 +1,9 @@
 /**
  * From a settings document to the configuration of a notifier.
  *
- * Everything that would otherwise come to light when an alert is on and nobody hears of it is found here: keys misspelt, values of a wrong type,
- * rules that name channels there are not, config a backend needs.
+ * Everything that would otherwise come to light when an alert is on and nobody hears of it is found
+ * here: keys misspelt, values of a wrong type, rules that name channels there are not, config a
+ * backend needs.
  */
 import { ALERT_SEVERITIES, type AlertSeverity, MpregError } from '../../wire/index.ts'
 import { checkChannelConfig } from './channel-config.ts'
@@ -37,7 +38,8 @@ export class NotifierConfigError extends MpregError {
 }
 
 /**
- * A document with `channels`, `routing_rules`, `escalation_policies`, `templates` and the notifier's own settings, all of them optional.
+ * A document with `channels`, `routing_rules`, `escalation_policies`, `templates` and the
+ * notifier's own settings, all of them optional.
  *
  * @throws NotifierConfigError naming every problem
  */

@@ -1,10 +1,13 @@
-/** Records of alerts: for subscribers and in the history. The wire object itself is declared in wire. */
+/**
+ * Records of alerts: for subscribers and in the history. The wire object itself is declared in
+ * wire.
+ */
 import { ALERT_SEVERITIES, type Alert, type AlertSeverity } from '../../wire/index.ts'
 import type { AlertMetric } from './thresholds.ts'
 
 /**
- * What alerts are judged by: of a cluster's metrics record those fields that have thresholds. A value that is null or absent was not
- * measured, and changes nothing.
+ * What alerts are judged by: of a cluster's metrics record those fields that have thresholds. A
+ * value that is null or absent was not measured, and changes nothing.
  */
 export type ClusterMeasurements = { readonly cluster_id: string } & {
   readonly [M in AlertMetric]?: number | null

@@ -1,8 +1,9 @@
 /**
  * Keeps a channel's secrets out of messages about it.
  *
- * Answers and errors of backends go into statistics and the log, and a server may well repeat a token or a URL in them. Whatever a config holds
- * is taken for a secret, save the values known to be none; each occurrence in a text is masked.
+ * Answers and errors of backends go into statistics and the log, and a server may well repeat a
+ * token or a URL in them. Whatever a config holds is taken for a secret, save the values known to
+ * be none; each occurrence in a text is masked.
  */
 import type { ChannelConfig } from './notification.ts'
 

@@ -1,12 +1,17 @@
 /**
- * Notifications that their channel could not take: each is sent again, with growing pauses, until it arrives or is not needed any more.
+ * Notifications that their channel could not take: each is sent again, with growing pauses, until
+ * it arrives or is not needed any more.
  *
- * Trouble of the network is when alerts arise and when they can not leave. For each alert and channel only the newest notification counts, so
- * that a channel gets the state of now and not the history of the outage.
+ * Trouble of the network is when alerts arise and when they can not leave. For each alert and
+ * channel only the newest notification counts, so that a channel gets the state of now and not the
+ * history of the outage.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 
-/** PagerDuty asks for "a backoff of a few minutes" (Events API v2, Rate Limits). The last pause repeats. */
+/**
+ * PagerDuty asks for "a backoff of a few minutes" (Events API v2, Rate Limits). The last pause
+ * repeats.
+ */
 const PAUSES_MS = [60_000, 120_000, 300_000] as const
 /** Alerts whose notifications are followed at once; one more, and the oldest is given up. */
 const ALERTS_MAX = 10_000

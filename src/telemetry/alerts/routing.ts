@@ -1,4 +1,7 @@
-/** Routing rules: which channels get an alert, and who is notified if nobody reacts. Decides; sends nothing. */
+/**
+ * Routing rules: which channels get an alert, and who is notified if nobody reacts. Decides; sends
+ * nothing.
+ */
 import type { Alert } from '../../wire/index.ts'
 import type { AlertLabel, EscalationPolicy, RoutingRule, RuleConditions } from './notification.ts'
 
@@ -11,7 +14,10 @@ export interface Route {
 
 export type Router = (alert: Alert) => Route
 
-/** @throws SyntaxError when a `cluster_pattern` is no regular expression; those from settings have been checked */
+/**
+ * @throws SyntaxError when a `cluster_pattern` is no regular expression; those from settings have
+ *   been checked
+ */
 export function createRouter(
   rules: readonly RoutingRule[],
   policies: readonly EscalationPolicy[],

@@ -1,8 +1,8 @@
 /**
  * How an alert is worded: templates with placeholders in braces, and what is said without one.
  *
- * Values come from anywhere (a cluster names itself), so they are escaped for the place they go to (text-escapes.ts), and within JSON they can not
- * end a string.
+ * Values come from anywhere (a cluster names itself), so they are escaped for the place they go to
+ * (text-escapes.ts), and within JSON they can not end a string.
  */
 import type { Alert } from '../../wire/index.ts'
 import type { AlertBackendName, AlertTemplate } from './notification.ts'
@@ -46,7 +46,11 @@ export const DEFAULT_TEMPLATES: readonly AlertTemplate[] = [
   },
 ]
 
-/** The wording of an alert by a template. A body that is JSON with placeholders in its strings stays JSON. @param node that sends it */
+/**
+ * The wording of an alert by a template. A body that is JSON with placeholders in its strings stays
+ * JSON.
+ * @param node that sends it
+ */
 export function render(template: AlertTemplate, alert: Alert, node = ''): Wording {
   const look = (name: Placeholder): string => textFor(template.backend, rawValue(alert, node, name))
   const inJson = isJson(template.body_template)

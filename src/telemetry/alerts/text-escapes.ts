@@ -1,6 +1,7 @@
 /**
- * Text of others within an alert, as each kind of place wants it: a cluster and a node name themselves, and what they are called must neither
- * mention a channel, fake a link, begin a header nor steer a terminal. Places that take JSON get data, which is only cut.
+ * Text of others within an alert, as each kind of place wants it: a cluster and a node name
+ * themselves, and what they are called must neither mention a channel, fake a link, begin a header
+ * nor steer a terminal. Places that take JSON get data, which is only cut.
  */
 import { printable } from '../../base/index.ts'
 import type { AlertBackendName } from './notification.ts'

@@ -1,8 +1,9 @@
 /**
  * Which value of which metric is how bad, and when it is good again.
  *
- * A metric has three limits. A value reaches a band when it is at its limit or beyond, in the metric's direction of bad. It leaves a band only
- * some way back from the limit (hysteresis), so that a value which trembles around a limit is one alert and not fifty.
+ * A metric has three limits. A value reaches a band when it is at its limit or beyond, in the
+ * metric's direction of bad. It leaves a band only some way back from the limit (hysteresis), so
+ * that a value which trembles around a limit is one alert and not fifty.
  */
 
 /** Highest first: the order in which bands are tried. */
@@ -109,7 +110,11 @@ export function reaches(metric: AlertMetric, value: number, limit: number): bool
   return TRAITS[metric].bad === 'high' ? value >= limit : value <= limit
 }
 
-/** Whether a value is far enough from a limit it once reached; at most half the way to the best value is asked for. @internal */
+/**
+ * Whether a value is far enough from a limit it once reached; at most half the way to the best
+ * value is asked for.
+ * @internal
+ */
 export function hasLeft(metric: AlertMetric, value: number, limit: number): boolean {
   const { bad, best } = TRAITS[metric]
   const step = limit * HYSTERESIS

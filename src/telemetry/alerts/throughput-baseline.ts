@@ -1,11 +1,12 @@
 /**
  * A cluster's own normal throughput, against which a drop is judged.
  *
- * "5 requests a second" is nothing to worry about on an idle cluster and an outage on a busy one. So the limits are shares of the median of what
- * the cluster did lately, and there are none while that is unknown (too few samples) or small (a cluster that idles).
+ * "5 requests a second" is nothing to worry about on an idle cluster and an outage on a busy one.
+ * So the limits are shares of the median of what the cluster did lately, and there are none while
+ * that is unknown (too few samples) or small (a cluster that idles).
  *
- * What is measured during a drop must not become the normal by which the drop is measured: it is held out, for up to an hour. A change that
- * lasts longer than that is the new normal.
+ * What is measured during a drop must not become the normal by which the drop is measured: it is
+ * held out, for up to an hour. A change that lasts longer than that is the new normal.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import type { AlertLimits } from './thresholds.ts'

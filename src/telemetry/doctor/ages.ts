@@ -1,4 +1,7 @@
-/** Ages in sentences grow while the sentences are kept. What another node has said is shown as it would say it now. */
+/**
+ * Ages in sentences grow while the sentences are kept. What another node has said is shown as it
+ * would say it now.
+ */
 import { duration } from './examination.ts'
 
 /** As {@link duration} writes it. */

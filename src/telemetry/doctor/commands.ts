@@ -1,9 +1,14 @@
-/** The commands findings and explanations point to, in one place, so that they are those the command line has. */
+/**
+ * The commands findings and explanations point to, in one place, so that they are those the command
+ * line has.
+ */
 
 import type { WantedFunction } from '../refusals.ts'
 import { isPastable, shellCommand } from './shell-command.ts'
 
-/** A command about one thing: its argument, or the value of the option that the command ends with. */
+/**
+ * A command about one thing: its argument, or the value of the option that the command ends with.
+ */
 const about =
   (command: string) =>
   (name: string): string =>
@@ -23,7 +28,10 @@ export const commands = {
   explainTopic: about('mpreg explain topic'),
   explainDispatch: about('mpreg explain dispatch'),
   trustCluster: askedOf('mpreg client call queue_trust_cluster'),
-  /** @param wanted what the call asked for besides the name: without it the answer may be about a function that runs */
+  /**
+   * @param wanted what the call asked for besides the name: without it the answer may be about a
+   *   function that runs
+   */
   explainFunction: (name: string, wanted?: WantedFunction): string =>
     shellCommand('mpreg explain function', name, optionsOf(wanted)),
   explainFunctionAt: askedOf('mpreg explain function'),
@@ -58,13 +66,19 @@ export const commands = {
   certificateDates: about('openssl x509 -noout -subject -dates -in'),
   /** The program behind a connection, on the machine that it comes from. */
   programAt: (port: string): string => `ss -tnp sport = :${port}`,
-  /** The programs of a machine that are connected to a port, with what they have not read (`Recv-Q`). */
+  /**
+   * The programs of a machine that are connected to a port, with what they have not read
+   * (`Recv-Q`).
+   */
   programsConnectedTo: (port: string): string => `ss -tnp dport = :${port}`,
   /** What takes most room on a disk. */
   largestOn: (disk: string): string => `${shellCommand('du -xah', disk)} | sort -h | tail`,
 } as const
 
-/** Whether a command that another node wrote can be shown: it is one of `mpreg`, or one of those above that only show something. */
+/**
+ * Whether a command that another node wrote can be shown: it is one of `mpreg`, or one of those
+ * above that only show something.
+ */
 export function isKnownCommand(command: string): boolean {
   return (
     isPastable(command) ||

@@ -1,4 +1,7 @@
-/** From the suspicions of many nodes to one conclusion for each fault, with what it brings about below it. */
+/**
+ * From the suspicions of many nodes to one conclusion for each fault, with what it brings about
+ * below it.
+ */
 
 import { latestAcknowledgement } from '../problems/latest-acknowledgement.ts'
 import {
@@ -14,14 +17,20 @@ import { causesAmong, rootOf } from './root-causes.ts'
 
 /** Lines of evidence kept of one finding: the first few say it, hundreds hide it. */
 export const EVIDENCE_MAX = 12
-/** Consequences of a fault that are listed with a sentence; of further ones, only code and subject are listed. */
+/**
+ * Consequences of a fault that are listed with a sentence; of further ones, only code and subject
+ * are listed.
+ */
 const CONSEQUENCES_MAX = 12
 /** Times kept of one fault that several nodes saw. */
 const TIMES_MAX = 100
 
 /** A fault that no other explains. */
 export interface Conclusion {
-  /** As severe as the worst that it brings about, figures aside: an error rate does not make its largest part worse. */
+  /**
+   * As severe as the worst that it brings about, figures aside: an error rate does not make its
+   * largest part worse.
+   */
   readonly fault: Suspicion
   /** The worst first. */
   readonly consequences: readonly Suspicion[]
@@ -37,7 +46,10 @@ export function findingOf({ consequences, fault }: Conclusion): Finding {
   return plain({ ...fault, evidence: [...fault.evidence, ...consequenceLines(consequences)] })
 }
 
-/** One for each fault, the most severe first. The same fault seen by several nodes is one, with the evidence of all. */
+/**
+ * One for each fault, the most severe first. The same fault seen by several nodes is one, with the
+ * evidence of all.
+ */
 export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
   const merged = new Map<string, Suspicion>()
   for (const suspicion of suspicions) {

@@ -101,7 +101,10 @@ const dial = (fields: Partial<NonNullable<PeerFacts['dial']>>) => ({
   last_error: 'refused',
   ...fields,
 })
-/** Linked, to the last of several processes, each of which came after one that crashed so many seconds ago. */
+/**
+ * Linked, to the last of several processes, each of which came after one that crashed so many
+ * seconds ago.
+ */
 const restarted = (...secondsAgo: readonly number[]) =>
   sampleLink({ crash_restarts_at: secondsAgo.map((ago) => NOW - ago) })
 const neverLinked = {
@@ -171,7 +174,10 @@ const OUT_OF_HOPS: Partial<Refusal> = {
   subject: 'gamma',
   reason: 'hop_budget_exhausted',
 }
-/** Linked, to the last of several processes, each of which came after one that said goodbye so many seconds ago. */
+/**
+ * Linked, to the last of several processes, each of which came after one that said goodbye so many
+ * seconds ago.
+ */
 const stoppedAndStarted = (...secondsAgo: readonly number[]) =>
   sampleLink({ goodbye_restarts_at: secondsAgo.map((ago) => NOW - ago) })
 

@@ -1,11 +1,13 @@
 /**
- * The doctor: what is wrong with a fabric, at which node, and what to do about it, from what its nodes say of themselves.
+ * The doctor: what is wrong with a fabric, at which node, and what to do about it, from what its
+ * nodes say of themselves.
  *
  *     const findings = diagnose(await allFacts(), unreachable)
  *     findings.length === 0     // healthy
  *
- * Pure: the same facts give the same findings. Each family of faults has a file of rules; thresholds.ts says from when on something is a
- * fault, conclusions.ts how the word of several nodes about one fault becomes one finding, and root-causes.ts which fault explains which.
+ * Pure: the same facts give the same findings. Each family of faults has a file of rules;
+ * thresholds.ts says from when on something is a fault, conclusions.ts how the word of several
+ * nodes about one fault becomes one finding, and root-causes.ts which fault explains which.
  */
 
 import { concluded } from './conclusions.ts'

@@ -31,7 +31,10 @@ export interface Examination<Facts extends object = object> {
   readonly nodes: readonly (NodeFacts & Facts)[]
   readonly unreachable: readonly UnreachableNode[]
   node(nodeId: string): NodeFacts | undefined
-  /** What the nodes that answered say of one, by node id. Nodes that answered themselves are among them. */
+  /**
+   * What the nodes that answered say of one, by node id. Nodes that answered themselves are among
+   * them.
+   */
   readonly sightings: ReadonlyMap<string, readonly Sighting[]>
   /** It said goodbye to somebody. */
   isDeparted(nodeId: string): boolean
@@ -67,7 +70,10 @@ export interface ExamineOptions {
   readonly known?: KnownFabric
   /** Unix seconds by the clock of whoever asks: with few nodes, one more opinion about the time. */
   readonly observedAt?: number
-  /** What is longer ago is over, s. Shorter than usual for one who has mended something, and wants to know that it holds. */
+  /**
+   * What is longer ago is over, s. Shorter than usual for one who has mended something, and wants
+   * to know that it holds.
+   */
   readonly recentSeconds?: number
 }
 
@@ -198,7 +204,8 @@ export function timesOf({ last_at, latest_at }: Refusal): readonly number[] {
 }
 
 /**
- * How often something was refused within the time that counts as present; up to {@link ASKED_TIMES}. If a node reports no times, its count is used.
+ * How often something was refused within the time that counts as present; up to
+ * {@link ASKED_TIMES}. If a node reports no times, its count is used.
  */
 export function timesRefused(
   exam: Pick<Examination, 'isRecent'>,

@@ -1,4 +1,7 @@
-/** An explanation: what a node would do about a function, a route, a peer, a topic or something of a system, what it considered, and why. */
+/**
+ * An explanation: what a node would do about a function, a route, a peer, a topic or something of a
+ * system, what it considered, and why.
+ */
 
 /** The kinds of every node, and those that systems declare. */
 export type ExplanationKind = 'function' | 'route' | 'peer' | 'topic' | (string & {})
@@ -21,7 +24,9 @@ export interface Explanation {
 }
 
 export interface Evidence {
-  /** The part of the node that says so: `link`, `dialling`, `failure detection`, `list of peers`. */
+  /**
+   * The part of the node that says so: `link`, `dialling`, `failure detection`, `list of peers`.
+   */
   readonly what: string
   /** Unix seconds at which it happened; null: it holds now. */
   readonly at: number | null

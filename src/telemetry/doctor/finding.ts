@@ -29,7 +29,10 @@ export interface Finding {
   readonly remedy: string
   /** What shows more, or does it. */
   readonly command: string
-  /** Whose machine the command is for: a node, or the address of a client. Absent: it does the same on any. */
+  /**
+   * Whose machine the command is for: a node, or the address of a client. Absent: it does the same
+   * on any.
+   */
   readonly machine?: string
   /** Who has taken note of it already. */
   readonly acknowledged?: Acknowledgement
@@ -92,7 +95,10 @@ export type FindingCode = (typeof FINDING_CODES)[number]
 export interface Suspicion extends Finding {
   /** Nodes that are unhealthy because of it; default: `node`, where it is about that node. */
   readonly nodes?: readonly string[]
-  /** What many nodes with this fault are or do, after their number: `nodes have a clock that is off`. Absent: each is a fault of its own. */
+  /**
+   * What many nodes with this fault are or do, after their number: `nodes have a clock that is
+   * off`. Absent: each is a fault of its own.
+   */
   readonly many?: string
   /** Too little to be a problem by itself: it is listed only where it explains one. */
   readonly minor?: boolean
@@ -102,13 +108,22 @@ export interface Suspicion extends Finding {
   readonly alerts?: readonly string[]
   /** When an acknowledgement was last taken back, Unix seconds: earlier ones no longer count. */
   readonly withdrawnAt?: number
-  /** What this fault brings about, as `kind:name`. What it explains stands below it: root-causes.ts has the rule. */
+  /**
+   * What this fault brings about, as `kind:name`. What it explains stands below it: root-causes.ts
+   * has the rule.
+   */
   readonly causes?: readonly string[]
   /** By which it is recognised as brought about by another, the likeliest first. */
   readonly effects?: readonly string[]
-  /** What a figure consists of: the effect that each part would be, and its share, of 1. Parts that come of one fault count together. */
+  /**
+   * What a figure consists of: the effect that each part would be, and its share, of 1. Parts that
+   * come of one fault count together.
+   */
   readonly parts?: readonly { readonly effect: string; readonly share: number }[]
-  /** When the fault acted, if it did so for moments only. It explains nothing else. Absent: it lasts. */
+  /**
+   * When the fault acted, if it did so for moments only. It explains nothing else. Absent: it
+   * lasts.
+   */
   readonly acted?: readonly Period[]
   /** At which times the fault was seen, Unix seconds, of the last few. Absent: it lasts. */
   readonly seenAt?: readonly number[]
@@ -129,7 +144,10 @@ export function faultKey({
   return `${code}\n${subject}\n${place}`
 }
 
-/** The worst first. Of those, figures come after what may drive them there, and what began first before what may have come of it. */
+/**
+ * The worst first. Of those, figures come after what may drive them there, and what began first
+ * before what may have come of it.
+ */
 export function inOrder(a: Finding, b: Finding): number {
   return (
     SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||

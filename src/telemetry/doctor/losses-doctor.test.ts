@@ -1,4 +1,7 @@
-/** What a loss means: what a node took along, whether it ended, stands still or is cut off, and what else keeps nodes apart. */
+/**
+ * What a loss means: what a node took along, whether it ended, stands still or is cut off, and what
+ * else keeps nodes apart.
+ */
 import { describe, expect, it } from 'vitest'
 import {
   gonePeer,

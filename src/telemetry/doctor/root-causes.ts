@@ -1,11 +1,14 @@
 /**
  * Which fault explains which. That both are there is no reason: both must name the same fact.
  *
- * A fault lists what it brings about (`causes: ['peer:b']`: what needs node b fails), another one by which of these it would be recognised
- * (`effects: ['peer:b']`). For what lasts, that is enough: a node that is gone explains whatever was only there. A fault that acted for moments
- * (`acted`), such as a stall, explains only what has times (`seenAt`), all of them in these moments. And nothing explains what was over before it began.
+ * A fault lists what it brings about (`causes: ['peer:b']`: what needs node b fails), another one
+ * by which of these it would be recognised (`effects: ['peer:b']`). For what lasts, that is enough:
+ * a node that is gone explains whatever was only there. A fault that acted for moments (`acted`),
+ * such as a stall, explains only what has times (`seenAt`), all of them in these moments. And
+ * nothing explains what was over before it began.
  *
- * A figure may consist of many small parts (`parts`). What is at the bottom of half of it explains it.
+ * A figure may consist of many small parts (`parts`). What is at the bottom of half of it explains
+ * it.
  */
 import { isFigure, type Period, type Suspicion } from './finding.ts'
 

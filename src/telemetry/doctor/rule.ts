@@ -1,15 +1,18 @@
 /**
- * A rule of the doctor as a row: how its cases are found in the facts, and a column for each thing that is reported about a case.
+ * A rule of the doctor as a row: how its cases are found in the facts, and a column for each thing
+ * that is reported about a case.
  *
  *     rule({
  *       code: 'disk_slow',
- *       find: ({ nodes }: Examination<DiskFacts>) => nodes.filter(({ disk_ms = 0 }) => disk_ms > 200),
+ *       find: ({ nodes }: Examination<DiskFacts>) => nodes.filter(({ disk_ms = 0 }) => disk_ms >
+ *         200),
  *       severity: 'warning',
  *       node: ({ node_id }) => node_id,
  *       …
  *     })
  *
- * Without the column `node`, it is the `node` of the case. Without a subject, a rule is about the node. The page of the node is linked unless `subjects` names others.
+ * Without the column `node`, it is the `node` of the case. Without a subject, a rule is about the
+ * node. The page of the node is linked unless `subjects` names others.
  */
 import { type Examination, type Refused, refusalLine } from './examination.ts'
 import type { FactsCheck } from './facts/facts-shape.ts'

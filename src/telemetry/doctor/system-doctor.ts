@@ -1,4 +1,7 @@
-/** What the doctor knows of one system: what its facts look like, and what is wrong with a fabric by them. */
+/**
+ * What the doctor knows of one system: what its facts look like, and what is wrong with a fabric by
+ * them.
+ */
 import type { Examination } from './examination.ts'
 import type { FactsCheck } from './facts/facts-shape.ts'
 import type { Suspicion } from './finding.ts'

@@ -1,8 +1,9 @@
 /**
  * How every known cluster does, as this node sees it.
  *
- * A foreign cluster is judged by the links to its nodes, and one to which there is none by what failure detection holds of its nodes. The own cluster is
- * this node and its peers: it is there as long as this node is, and losing the last peer makes it smaller, not unavailable.
+ * A foreign cluster is judged by the links to its nodes, and one to which there is none by what
+ * failure detection holds of its nodes. The own cluster is this node and its peers: it is there as
+ * long as this node is, and losing the last peer makes it smaller, not unavailable.
  */
 import type { ClusterHealth, ConnectionMetrics, HealthStatus } from '../../wire/index.ts'
 import { CLUSTER_CRITICAL, CLUSTER_DEGRADED } from './constants.ts'

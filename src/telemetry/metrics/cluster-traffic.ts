@@ -1,5 +1,6 @@
 /**
- * Calls to each cluster in the last five minutes: how fast, how many failed, and which clusters stand out.
+ * Calls to each cluster in the last five minutes: how fast, how many failed, and which clusters
+ * stand out.
  */
 import { type Clock, Histogram, SlidingWindow } from '../../base/index.ts'
 import {
@@ -69,7 +70,10 @@ export function createClusterTraffic(clock: Clock, localClusterId: string) {
   }
 
   return {
-    /** A node of the cluster got its link; the last one that leaves takes the cluster's numbers with it. */
+    /**
+     * A node of the cluster got its link; the last one that leaves takes the cluster's numbers with
+     * it.
+     */
     joined(clusterId: string) {
       const known = clusters.get(clusterId)
       if (known !== undefined) known.links++

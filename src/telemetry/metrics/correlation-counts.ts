@@ -8,7 +8,10 @@ import type { EventInput } from './cross-system-event.ts'
 import { LatencyWindow } from './latency-window.ts'
 import { percent } from './system-meter.ts'
 
-/** The fields of the record that events alone decide; links to peers and transports supply the others. */
+/**
+ * The fields of the record that events alone decide; links to peers and transports supply the
+ * others.
+ */
 export type CountedCorrelations = Omit<
   CorrelationMetrics,
   'cross_cluster_latency_p95_ms' | 'federation_success_rate_percent' | 'transport_health_scores'

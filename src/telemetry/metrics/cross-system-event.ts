@@ -1,8 +1,9 @@
 /**
  * What happens across systems, as typed events, and the record each becomes.
  *
- * A caller says what happened in its own terms (a publication reached a subscriber, a peer was dialed); which systems that touches, and
- * what goes into the metadata, is decided here and nowhere else. `id` is the id of the request that everything of one story shares.
+ * A caller says what happened in its own terms (a publication reached a subscriber, a peer was
+ * dialed); which systems that touches, and what goes into the metadata, is decided here and nowhere
+ * else. `id` is the id of the request that everything of one story shares.
  */
 import type { EventSystem, HealthStatus, MonitoringEventType } from '../../wire/index.ts'
 
@@ -33,7 +34,10 @@ export type CrossSystemEvent =
       readonly level: number
       readonly commands: readonly string[]
     } & Outcome)
-  /** A request went on to another node and was answered. `hopCount`: hops to where it ran, if the answer has them; `foreign`: the node is of another cluster. */
+  /**
+   * A request went on to another node and was answered. `hopCount`: hops to where it ran, if the
+   * answer has them; `foreign`: the node is of another cluster.
+   */
   | ({
       readonly kind: 'hop'
       readonly id: string
@@ -112,8 +116,8 @@ export interface EventInput {
   /** Unix seconds, when it was not now. */
   readonly timestamp?: number
   /**
-   * The node's own upkeep rather than part of somebody's request: never counted as a correlation, and kept apart so that it can not push
-   * requests out of the history.
+   * The node's own upkeep rather than part of somebody's request: never counted as a correlation,
+   * and kept apart so that it can not push requests out of the history.
    */
   readonly upkeep?: boolean
 }
@@ -203,7 +207,10 @@ export function eventInput(event: CrossSystemEvent): EventInput {
   }
 }
 
-/** Written out member by member: this one runs for every request, and spreading objects costs ten times as much. */
+/**
+ * Written out member by member: this one runs for every request, and spreading objects costs ten
+ * times as much.
+ */
 function request(
   event: Extract<CrossSystemEvent, { readonly kind: 'request_start' | 'request_complete' }>,
 ): EventInput {

@@ -1,9 +1,10 @@
 /**
  * The history of events across systems: a chain for each correlation id, and what is running now.
  *
- * Everything is bounded by the ring of events and the size of each: chains only point at events in it, and lose those that fall out. Upkeep
- * (gossip, dials, health checks) has a smaller ring of its own. Under load only so many new chains a second are kept in detail; what is left
- * out is still counted. All counters are kept as events arrive; reading them scans nothing.
+ * Everything is bounded by the ring of events and the size of each: chains only point at events in
+ * it, and lose those that fall out. Upkeep (gossip, dials, health checks) has a smaller ring of its
+ * own. Under load only so many new chains a second are kept in detail; what is left out is still
+ * counted. All counters are kept as events arrive; reading them scans nothing.
  *
  * @example
  * const events = new EventLog(env)
@@ -69,7 +70,10 @@ export class EventLog {
   readonly #upkeepEvents: BoundedQueue<MonitoringEvent>
   readonly #admission: ReturnType<typeof createAdmission>
   readonly #upkeepAdmission = createAdmission(UPKEEP_CHAINS_PER_SECOND_MAX)
-  /** While there are none, nobody needs to look up whether the request that ends has a story: hashing its id costs more than all else. */
+  /**
+   * While there are none, nobody needs to look up whether the request that ends has a story:
+   * hashing its id costs more than all else.
+   */
   #openChains = 0
   readonly #one = new Float64Array(1)
 
@@ -91,8 +95,8 @@ export class EventLog {
   }
 
   /**
-   * A request that has ended: its start and its completion at once, as two {@link report}s, but for next to nothing while new
-   * stories are left out.
+   * A request that has ended: its start and its completion at once, as two {@link report}s, but for
+   * next to nothing while new stories are left out.
    */
   answered(
     id: string,
@@ -127,7 +131,10 @@ export class EventLog {
     )
   }
 
-  /** Whether a request that succeeded now, and began nothing else, is only counted: as one of {@link leftOut}, which may come later. */
+  /**
+   * Whether a request that succeeded now, and began nothing else, is only counted: as one of
+   * {@link leftOut}, which may come later.
+   */
   leavesOut(nowMs: number): boolean {
     if (this.#openChains > 0 || this.#admission.hasRoom(nowMs)) return false
     this.#admission.leftOut()
@@ -175,7 +182,10 @@ export class EventLog {
     return [...(this.#chains.get(shortId(correlationId))?.events ?? [])]
   }
 
-  /** The events of a correlation id, or else of a tracking id, by time: a request is reported when it has ended, after the events on its way. */
+  /**
+   * The events of a correlation id, or else of a tracking id, by time: a request is reported when
+   * it has ended, after the events on its way.
+   */
   story(id: string): readonly MonitoringEvent[] {
     const known = shortId(id)
     const events =
@@ -263,7 +273,9 @@ export class EventLog {
     ;(upkeep ? this.#upkeepEvents : this.#events).push(event)
   }
 
-  /** An event fell out of its ring: its chain, where it is the oldest as a rule, lets go of it too. */
+  /**
+   * An event fell out of its ring: its chain, where it is the oldest as a rule, lets go of it too.
+   */
   #forget(event: MonitoringEvent): void {
     const chain = this.#chains.get(event.correlation_id)
     if (chain === undefined) return
@@ -295,11 +307,16 @@ function createAdmission(perSecondMax: number) {
   let fullUntilMs = Number.NEGATIVE_INFINITY
   return {
     hasRoom: (nowMs: number): boolean => nowMs >= fullUntilMs,
-    /** A story was left out since there is no room, which there will be at the end of the second. */
+    /**
+     * A story was left out since there is no room, which there will be at the end of the second.
+     */
     leftOut(): void {
       leftOutAtMs = fullUntilMs
     },
-    /** A completion whose start was left out would make half a story, and take the place of a whole one. */
+    /**
+     * A completion whose start was left out would make half a story, and take the place of a whole
+     * one.
+     */
     admits(nowMs: number, isCompletion: boolean): boolean {
       if (isCompletion && nowMs - leftOutAtMs < LEFT_OUT_MEMORY_MS) return false
       const current = Math.floor(nowMs / 1000)

@@ -1,4 +1,7 @@
-/** What failed in the last five minutes, by function and reason. Only failures are counted, so what works costs nothing. */
+/**
+ * What failed in the last five minutes, by function and reason. Only failures are counted, so what
+ * works costs nothing.
+ */
 import { type Clock, copiedText } from '../../base/index.ts'
 import { RECENT_MS } from './constants.ts'
 

@@ -1,8 +1,10 @@
 /**
- * The links to peer nodes and what became of the requests sent over them: one state for each peer, whichever side dialed.
+ * The links to peer nodes and what became of the requests sent over them: one state for each peer,
+ * whichever side dialed.
  *
- * Health and success rates are judged by the last five minutes. Links within the own cluster are followed too, since its health consists of
- * them. Whatever says cross-cluster counts links to other clusters only.
+ * Health and success rates are judged by the last five minutes. Links within the own cluster are
+ * followed too, since its health consists of them. Whatever says cross-cluster counts links to
+ * other clusters only.
  */
 
 import { type Clock, type Histogram, SlidingWindow } from '../../base/index.ts'
@@ -104,7 +106,10 @@ export class FederationLinks implements SystemSource {
     if (state !== undefined) state.statusAt = this.#clock.wall()
   }
 
-  /** A request sent over the link was answered (`ok`, whatever the answer says), or was not. `latencyMs`: null where it says nothing. */
+  /**
+   * A request sent over the link was answered (`ok`, whatever the answer says), or was not.
+   * `latencyMs`: null where it says nothing.
+   */
   forwarded(nodeId: string, latencyMs: number | null, ok: boolean): void {
     const nowMs = this.#clock.monotonic()
     this.#meter.record(latencyMs, ok, nowMs)

@@ -12,7 +12,10 @@ const SPAN_MIN_MS = 8_000
 const SHARE_MIN = 0.5
 const SAMPLES_MAX = 100
 
-/** Foresees when a process that leaks has no memory left. A leak of some MB a second ends a small process within half a minute. */
+/**
+ * Foresees when a process that leaks has no memory left. A leak of some MB a second ends a small
+ * process within half a minute.
+ */
 export class HeapGrowth {
   #samples: Sample[] = []
 

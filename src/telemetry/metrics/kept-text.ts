@@ -1,5 +1,6 @@
 /**
- * Texts that others chose (names of commands, topics, error messages, ids), as they are kept: bounded in size, and by themselves.
+ * Texts that others chose (names of commands, topics, error messages, ids), as they are kept:
+ * bounded in size, and by themselves.
  */
 import { copiedText } from '../../base/index.ts'
 import { ID_CHARACTERS_MAX, TEXT_CHARACTERS_MAX } from './constants.ts'

@@ -1,9 +1,11 @@
 /**
  * Latencies of late, and of the whole life, from one recording.
  *
- * A mean over everything since the start never forgets one bad minute, and drowns the next. So the latest stretch of time has histograms of
- * its own, one for each slot of a ring; a slot that ends is also merged into the one of the lifetime. A record is written down, one after another
- * in memory, and sorted into the histogram with a few hundred others: each by itself would fetch what a busy node has long replaced in its caches.
+ * A mean over everything since the start never forgets one bad minute, and drowns the next. So the
+ * latest stretch of time has histograms of its own, one for each slot of a ring; a slot that ends
+ * is also merged into the one of the lifetime. A record is written down, one after another in
+ * memory, and sorted into the histogram with a few hundred others: each by itself would fetch what
+ * a busy node has long replaced in its caches.
  */
 import { Histogram } from '../../base/index.ts'
 import { RECENT_MS } from './constants.ts'

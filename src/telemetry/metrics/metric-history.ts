@@ -1,8 +1,10 @@
 /**
- * The history of metrics: a point every collection for the last hour, a point every minute for the last day.
+ * The history of metrics: a point every collection for the last hour, a point every minute for the
+ * last day.
  *
- * Each series is a pair of rings of numbers, so a day of one metric takes 17 KB. A metric without a source at some moment has no point there.
- * Age is counted in monotonic time, so a step of the wall clock neither loses nor revives points.
+ * Each series is a pair of rings of numbers, so a day of one metric takes 17 KB. A metric without a
+ * source at some moment has no point there. Age is counted in monotonic time, so a step of the wall
+ * clock neither loses nor revives points.
  */
 import type { Clock } from '../../base/index.ts'
 import type { TimeseriesPoint } from '../../wire/index.ts'

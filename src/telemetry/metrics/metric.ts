@@ -1,6 +1,7 @@
 /**
- * A metric as it is declared: what it is called, what it means, and how it is read from the part of the node that counts. The same
- * declaration gives the exposition for Prometheus and a line of docs/metrics.md.
+ * A metric as it is declared: what it is called, what it means, and how it is read from the part of
+ * the node that counts. The same declaration gives the exposition for Prometheus and a line of
+ * docs/metrics.md.
  */
 import type { Histogram } from '../../base/index.ts'
 
@@ -23,7 +24,10 @@ export interface Metric<Source> {
   readonly unit: 'seconds' | 'bytes' | 'ratio' | undefined
   readonly labels: readonly string[]
   readonly overflow: Overflow
-  /** The event after which it reads differently, or one for each value of its label; empty: not named. For the tests of programs that declare metrics. */
+  /**
+   * The event after which it reads differently, or one for each value of its label; empty: not
+   * named. For the tests of programs that declare metrics.
+   */
   readonly movedBy: MovedBy
   /** Undefined or empty: this node has no such thing, and the metric is left out. */
   read(source: Source): readonly Sample[]
@@ -54,7 +58,10 @@ type MovedBy = string | Readonly<Record<string, string>>
 interface Shape {
   readonly overflow?: Overflow
 }
-/** What follows the help text: the function that reads. Programs may name the event that moves the metric before it. */
+/**
+ * What follows the help text: the function that reads. Programs may name the event that moves the
+ * metric before it.
+ */
 type Reader<Read> = [read: Read] | [movedBy: MovedBy, read: Read, shape?: Shape]
 
 export function counter<Source>(
@@ -155,7 +162,10 @@ export function info<Source>(
   ])
 }
 
-/** Metrics that each show one member of the same counts. @param rows help text and member by the name of the metric */
+/**
+ * Metrics that each show one member of the same counts.
+ * @param rows help text and member by the name of the metric
+ */
 export function metricTable<Source, Member extends string>(
   kind: typeof counter | typeof gauge,
   countsOf: (source: Source) => Readonly<Record<Member, Figure>> | undefined,

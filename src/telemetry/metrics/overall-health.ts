@@ -13,11 +13,17 @@ import {
 /** What a system is judged by. */
 export interface SystemFacts {
   readonly error_rate_percent: number
-  /** The 95th percentile where one is known, else the mean: a mean hides a few very slow calls, or lets one stand for all. */
+  /**
+   * The 95th percentile where one is known, else the mean: a mean hides a few very slow calls, or
+   * lets one stand for all.
+   */
   readonly latency_ms: number
 }
 
-/** Errors weigh 0.6, latency 0.4; a latency of `latencyMaxMs` or more loses all of its share. @internal */
+/**
+ * Errors weigh 0.6, latency 0.4; a latency of `latencyMaxMs` or more loses all of its share.
+ * @internal
+ */
 export function systemScore(
   { error_rate_percent, latency_ms }: SystemFacts,
   latencyMaxMs = LATENCY_CRITICAL_MS,
@@ -33,7 +39,10 @@ function statusOfScore(score: number): HealthStatus {
   return score >= SCORE_CRITICAL ? 'degraded' : 'critical'
 }
 
-/** What one health check of a system says: stricter on latency than the overall score, and a score of 0 means that nothing works. */
+/**
+ * What one health check of a system says: stricter on latency than the overall score, and a score
+ * of 0 means that nothing works.
+ */
 export function systemCheck(facts: SystemFacts): {
   readonly score: number
   readonly status: HealthStatus

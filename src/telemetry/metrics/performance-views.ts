@@ -1,5 +1,6 @@
 /**
- * The performance answers, composed from what monitor, links and performance service say. Nothing is counted here.
+ * The performance answers, composed from what monitor, links and performance service say. Nothing
+ * is counted here.
  */
 import type { Bottlenecks, ClusterPerformance, PerformanceSummary } from '../../wire/index.ts'
 import { connectionMetrics, statusOfRate, successRatePercent } from './cluster-health.ts'
@@ -58,7 +59,10 @@ export function clusterPerformanceView(
   }
 }
 
-/** Values that were measured and lie beyond their limit. Alerts, the fourth kind of bottleneck, are not known here. */
+/**
+ * Values that were measured and lie beyond their limit. Alerts, the fourth kind of bottleneck, are
+ * not known here.
+ */
 export function bottlenecksView(
   monitor: UnifiedMonitor,
   performance: PerformanceService,

@@ -1,5 +1,6 @@
 /**
- * The performance service: how the own cluster does, measured every five seconds, and the measurements of the last hour for trends.
+ * The performance service: how the own cluster does, measured every five seconds, and the
+ * measurements of the last hour for trends.
  *
  * Who wants to judge a measurement (threshold alerts) listens; a listener that throws is logged.
  */

@@ -1,9 +1,12 @@
 /**
- * What the process costs the machine. The numbers come from the runtime, so whoever owns the process hands a probe in; without one they are
- * absent.
+ * What the process costs the machine. The numbers come from the runtime, so whoever owns the
+ * process hands a probe in; without one they are absent.
  */
 export interface ProcessReading {
-  /** Percent of one core since the reading before; null at the first. A node is one core's work, so 100 is all it can use by itself. */
+  /**
+   * Percent of one core since the reading before; null at the first. A node is one core's work, so
+   * 100 is all it can use by itself.
+   */
   readonly cpu_usage_percent: number | null
   /** Processor time used since the process began, seconds. */
   readonly cpu_seconds_total: number
@@ -18,7 +21,10 @@ export interface ProcessReading {
   readonly heap_left_seconds?: number | null
   /** What the process may use at most: of its container where it has one, else of the machine. */
   readonly memory_limit_bytes: number
-  /** How late the event loop ran since the reading before, 99th percentile in ms; null without a sample. */
+  /**
+   * How late the event loop ran since the reading before, 99th percentile in ms; null without a
+   * sample.
+   */
   readonly event_loop_p99_ms: number | null
   /** Unix seconds. */
   readonly started_at: number

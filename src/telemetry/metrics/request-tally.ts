@@ -1,18 +1,30 @@
 /**
- * Requests that succeeded without detailed events: only their durations count. They are collected, and passed to the meter and the event log by the
- * hundred, or when one of those is read. One by one, each would load data that a busy node no longer has in its caches.
+ * Requests that succeeded without detailed events: only their durations count. They are collected,
+ * and passed to the meter and the event log by the hundred, or when one of those is read. One by
+ * one, each would load data that a busy node no longer has in its caches.
  */
 import type { EventLog } from './event-log.ts'
 import type { SystemMeter } from './system-meter.ts'
 
 export interface RequestTally<Who = unknown> {
-  /** @param nowMs monotonic, when it ended; @param fun the function that was called; @param who called it */
+  /**
+   * @param nowMs monotonic, when it ended
+   * @param fun the function that was called
+   * @param who called it
+   */
   add(durationMs: number, nowMs: number, fun: string, who: Who): void
-  /** Passes on what was collected. Call it before a measurement is read, and before later events are reported. */
+  /**
+   * Passes on what was collected. Call it before a measurement is read, and before later events are
+   * reported.
+   */
   settle(): void
 }
 
-/** Counts who called what. The lists are used again: only as many of their first elements are meant as there are durations. @param atMs monotonic */
+/**
+ * Counts who called what. The lists are used again: only as many of their first elements are meant
+ * as there are durations.
+ * @param atMs monotonic
+ */
 export type CountCallers<Who> = (
   functions: readonly string[],
   callers: readonly Who[],

@@ -1,12 +1,15 @@
 /**
- * What one system (RPC, publish/subscribe, queue, cache, federation) does: how much, how fast, how often it fails.
+ * What one system (RPC, publish/subscribe, queue, cache, federation) does: how much, how fast, how
+ * often it fails.
  *
- *     const meter = createSystemMeter(env.clock, { system: 'rpc', systemName: 'node-a', activeConnections: () => clients.size })
+ *     const meter = createSystemMeter(env.clock, { system: 'rpc', systemName: 'node-a',
+ *       activeConnections: () => clients.size })
  *     meter.record(endMs - startMs, true, endMs)
  *     meter.metrics().error_rate_percent
  *
- * `record` stands in the way of every call, so it allocates nothing and adds up within a second what fixed windows then take. Error rate and percentiles are those of the
- * last five minutes; lifetime values stand beside them, for comparing and for monotonic counters.
+ * `record` stands in the way of every call, so it allocates nothing and adds up within a second
+ * what fixed windows then take. Error rate and percentiles are those of the last five minutes;
+ * lifetime values stand beside them, for comparing and for monotonic counters.
  */
 import { type Clock, type Histogram, SlidingWindow } from '../../base/index.ts'
 import type { MonitoredSystem, SystemMetrics } from '../../wire/index.ts'
@@ -20,7 +23,10 @@ export interface SystemReading extends SystemMetrics {
   readonly failures_last_5_minutes: number
   readonly total_operations: number
   readonly total_failures: number
-  /** Operations whose outcome is known, which failures are a share of: all, but for messages that still are in a queue. */
+  /**
+   * Operations whose outcome is known, which failures are a share of: all, but for messages that
+   * still are in a queue.
+   */
   readonly outcomes_last_5_minutes: number
   readonly total_outcomes: number
   readonly lifetime_error_rate_percent: number
@@ -44,8 +50,9 @@ export interface SystemMeterInit {
 
 export interface SystemMeter extends SystemSource {
   /**
-   * An operation ended, or so many that took as long; null where nobody measured. `nowMs` is the clock's monotonic reading that ended the measurement: passing it on saves reading the clock, which
-   * costs more than everything else here.
+   * An operation ended, or so many that took as long; null where nobody measured. `nowMs` is the
+   * clock's monotonic reading that ended the measurement: passing it on saves reading the clock,
+   * which costs more than everything else here.
    */
   record(durationMs: number | null, ok: boolean, nowMs?: number, operations?: number): void
   /** So many operations that succeeded, all within the second of `nowMs`. */
@@ -69,7 +76,10 @@ export function createSystemMeter(
   const latencies = new LatencyWindow(clock.monotonic())
   let operations = 0
   let failures = 0
-  /** Operations of one second that are in no window yet: all of them fall into the same step of each. */
+  /**
+   * Operations of one second that are in no window yet: all of them fall into the same step of
+   * each.
+   */
   let waiting = 0
   let waitingEndMs = Number.NEGATIVE_INFINITY
 

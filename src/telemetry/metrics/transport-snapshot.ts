@@ -1,5 +1,6 @@
 /**
- * The health of transport endpoints as it is reported, and what all of them together say of the transport as a system.
+ * The health of transport endpoints as it is reported, and what all of them together say of the
+ * transport as a system.
  */
 import type { EndpointHealthSnapshot } from '../../transport/index.ts'
 import type { TransportHealthSnapshot } from '../../wire/index.ts'
@@ -21,7 +22,10 @@ export function transportHealthSnapshot(health: EndpointHealthSnapshot): Transpo
   }
 }
 
-/** Weighted by operations of the last hour. Endpoints without operations have nothing to say, but they are there. */
+/**
+ * Weighted by operations of the last hour. Endpoints without operations have nothing to say, but
+ * they are there.
+ */
 export function transportFacts(
   snapshots: Readonly<Record<string, TransportHealthSnapshot>>,
 ): SystemFacts {

@@ -1,8 +1,9 @@
 /**
- * Where a series of values is heading: its last third against its first, read for what the metric means.
+ * Where a series of values is heading: its last third against its first, read for what the metric
+ * means.
  *
- * More latency is worse, more throughput is not. And a change too small to matter in absolute terms is none: from 0 to 0.1 ms is any number of
- * percent.
+ * More latency is worse, more throughput is not. And a change too small to matter in absolute terms
+ * is none: from 0 to 0.1 ms is any number of percent.
  */
 import type { Trend } from '../../wire/index.ts'
 

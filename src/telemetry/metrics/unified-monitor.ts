@@ -1,8 +1,9 @@
 /**
  * One view over all systems: their metrics, what crosses between them, and how the whole does.
  *
- * Systems are attached as they come to exist; one that fails to answer is treated as absent and never stops the others. Everything is computed
- * at most once a second, however many ask. Three loops run while started: history (5 s), clean-up (60 s), health checks (10 s).
+ * Systems are attached as they come to exist; one that fails to answer is treated as absent and
+ * never stops the others. Everything is computed at most once a second, however many ask. Three
+ * loops run while started: history (5 s), clean-up (60 s), health checks (10 s).
  */
 
 import type { Cancel, Env, LogScope } from '../../base/index.ts'
@@ -233,7 +234,10 @@ export class UnifiedMonitor {
   }
 }
 
-/** Events decide most of it; links to other clusters and transports the rest. In the order of the protocol. */
+/**
+ * Events decide most of it; links to other clusters and transports the rest. In the order of the
+ * protocol.
+ */
 function correlationMetrics(
   counted: CountedCorrelations,
   cross: CrossCluster,

@@ -1,4 +1,7 @@
-/** What the fabric did in the last 24 hours. Many changes of one kind within a minute are one line with a count: `30 nodes were restarted`. */
+/**
+ * What the fabric did in the last 24 hours. Many changes of one kind within a minute are one line
+ * with a count: `30 nodes were restarted`.
+ */
 import type { Env } from '../../base/index.ts'
 import type { Change, Problem, Subject } from '../../wire/index.ts'
 
@@ -101,7 +104,10 @@ function canJoin(line: Joinable | undefined, many: string | undefined, about: st
   return line !== undefined && line.many === many && !line.about.has(about)
 }
 
-/** One that is about the same node or cluster: what merely came next has nothing to do with it. To take notice of a problem changes nothing. */
+/**
+ * One that is about the same node or cluster: what merely came next has nothing to do with it. To
+ * take notice of a problem changes nothing.
+ */
 function problemAfter(
   { at, subjects, type }: Pick<Change, 'at' | 'subjects' | 'type'>,
   problems: readonly Problem[],

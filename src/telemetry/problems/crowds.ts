@@ -1,4 +1,6 @@
-/** The same fault at many nodes is one problem with a count: a list of hundreds hides the others. */
+/**
+ * The same fault at many nodes is one problem with a count: a list of hundreds hides the others.
+ */
 import { type Conclusion, EVIDENCE_MAX } from '../doctor/conclusions.ts'
 import type { Suspicion } from '../doctor/finding.ts'
 

@@ -1,8 +1,9 @@
 /**
- * What the event stream of the management API sends, and the latest of it for readers that were away.
+ * What the event stream of the management API sends, and the latest of it for readers that were
+ * away.
  *
- * Ids rise, so a reader that names the last one it got is sent what came after it, whether that one is still here or not. Numbers are not kept: the next
- * ones take their place.
+ * Ids rise, so a reader that names the last one it got is sent what came after it, whether that one
+ * is still here or not. Numbers are not kept: the next ones take their place.
  */
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 import type { ManagementEvent, ManagementEventType } from '../../wire/index.ts'

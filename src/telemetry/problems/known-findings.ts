@@ -1,8 +1,9 @@
 /**
  * The problems that one node knows, and what the facts of several nodes show besides.
  *
- * The problems come first, in the words, with the severity and in the order of the node: its dashboard, its API and its alerts say the same. What the
- * facts add to a problem becomes part of its evidence; what no problem covers stands apart.
+ * The problems come first, in the words, with the severity and in the order of the node: its
+ * dashboard, its API and its alerts say the same. What the facts add to a problem becomes part of
+ * its evidence; what no problem covers stands apart.
  */
 import type { Problem } from '../../wire/index.ts'
 import { type Conclusion, conclusions, findingOf } from '../doctor/conclusions.ts'
@@ -18,13 +19,22 @@ export interface ComparedFindings {
 }
 
 export interface CompareOptions {
-  /** Leave out problems that the facts do not show: whoever asks counts only the latest failures, and the node counts older ones. */
+  /**
+   * Leave out problems that the facts do not show: whoever asks counts only the latest failures,
+   * and the node counts older ones.
+   */
   readonly onlyShown?: boolean
-  /** Whether the asked node has heard of the alerts of a node. It knows whether their cause is over, which the facts of one moment do not show. */
+  /**
+   * Whether the asked node has heard of the alerts of a node. It knows whether their cause is over,
+   * which the facts of one moment do not show.
+   */
   readonly hasHeardOf?: (nodeId: string) => boolean
 }
 
-/** @param suspicions by the facts of all nodes that answered. @param problems as the node lists them */
+/**
+ * @param suspicions by the facts of all nodes that answered.
+ * @param problems as the node lists them
+ */
 export function comparedFindings(
   suspicions: readonly Suspicion[],
   problems: readonly Problem[],
@@ -68,7 +78,10 @@ function isConsequence({ consequences }: Problem, fault: Suspicion): boolean {
   )
 }
 
-/** @param fault the same by the facts. @param causes what explains it by the facts of several nodes, and the node does not know */
+/**
+ * @param fault the same by the facts.
+ * @param causes what explains it by the facts of several nodes, and the node does not know
+ */
 function knownFinding(
   problem: Problem,
   fault: Suspicion | undefined,

@@ -1,6 +1,8 @@
 /**
- * Which change counts where several nodes acknowledge a problem or take that back: the latest. Nodes send each other times as they read their clocks,
- * which are then off by as long as the answer took. So two changes of one problem are some seconds apart, however soon one follows the other.
+ * Which change counts where several nodes acknowledge a problem or take that back: the latest.
+ * Nodes send each other times as they read their clocks, which are then off by as long as the
+ * answer took. So two changes of one problem are some seconds apart, however soon one follows the
+ * other.
  */
 import type { Acknowledgement } from '../../wire/index.ts'
 
@@ -11,12 +13,18 @@ export type AcknowledgementTerms = Partial<Pick<Acknowledgement, 'note' | 'until
 const SAME_SECONDS = 2
 const APART_SECONDS = 2 * SAME_SECONDS
 
-/** When a change counts as made that follows others. @param earlier 0: there was none */
+/**
+ * When a change counts as made that follows others.
+ * @param earlier 0: there was none
+ */
 export function timeAfter(now: number, ...earlier: readonly number[]): number {
   return Math.max(now, ...earlier.map((at) => at + APART_SECONDS))
 }
 
-/** @param told by another node. Its time of the same change is not taken, or it would go on growing from node to node */
+/**
+ * @param told by another node. Its time of the same change is not taken, or it would go on growing
+ *   from node to node
+ */
 export function latestTime(known: number, told = 0): number {
   return told > known + SAME_SECONDS ? told : known
 }

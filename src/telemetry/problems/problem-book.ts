@@ -1,12 +1,13 @@
 /**
- * The problems of a fabric: each fault once, from when it was first seen until it is over, and what was wrong in the last 24 hours.
+ * The problems of a fabric: each fault once, from when it was first seen until it is over, and what
+ * was wrong in the last 24 hours.
  *
  *     const book = new ProblemBook(env)
  *     book.update(suspicions)      // every few seconds, all that hold at present
  *     book.present()               // the worst first, causes with what they bring about
  *
- * A problem that goes and comes back within a few minutes is the same one. One that turns out to be brought about by another is no longer listed:
- * its id then leads to its cause.
+ * A problem that goes and comes back within a few minutes is the same one. One that turns out to be
+ * brought about by another is no longer listed: its id then leads to its cause.
  */
 import { type Cancel, copiedText, type Env } from '../../base/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../wire/index.ts'
@@ -33,7 +34,10 @@ interface Entry {
   readonly idPrefix: string
   alerts: readonly string[]
   faults: readonly string[]
-  /** When it last became more severe, Unix seconds: whoever acknowledged it before did not know that. */
+  /**
+   * When it last became more severe, Unix seconds: whoever acknowledged it before did not know
+   * that.
+   */
   worsenedAt: number
   /** When an acknowledgement was last taken back, Unix seconds: other nodes may still report it. */
   withdrawnAt: number
@@ -45,7 +49,10 @@ interface Entry {
 
 /** How long what is over is kept, s. */
 export const PROBLEMS_KEPT_SECONDS = 86_400
-/** A problem that is back within this time, s, had not ended: refused calls count as present for as long. */
+/**
+ * A problem that is back within this time, s, had not ended: refused calls count as present for as
+ * long.
+ */
 const FLICKER_SECONDS = 300
 /** Away for less, s, it has lasted all the time: two looks may miss it. */
 const PAUSE_SECONDS = 15
@@ -58,7 +65,10 @@ const TEXT_MAX = 2_000
 const NOTICED_SECONDS = 600
 /** Sentences count seconds: their observers get new ones this often, ms. */
 const REPORTED_AGAIN_MS = 30_000
-/** What failed until then belongs to a cause that is over, s: calls were under way, and the next look comes after a few seconds. */
+/**
+ * What failed until then belongs to a cause that is over, s: calls were under way, and the next
+ * look comes after a few seconds.
+ */
 const AFTERMATH_SECONDS = 10
 
 export class ProblemBook {
@@ -70,7 +80,10 @@ export class ProblemBook {
   #explained = new Map<string, { readonly entry: Entry; readonly cause: string }>()
   /** Faults that are problems, alone or with the same ones of other nodes. */
   #listed = new Map<string, Entry>()
-  /** Alerts on figures by their fault, and when one of the problems last explained them, Unix seconds. */
+  /**
+   * Alerts on figures by their fault, and when one of the problems last explained them, Unix
+   * seconds.
+   */
   readonly #figures = new Map<string, number>()
   /** Nodes that were out of reach, and when they last were, Unix seconds. */
   readonly #missed = new Map<string, number>()
@@ -165,7 +178,9 @@ export class ProblemBook {
     return this.#entryAt(id)?.problem
   }
 
-  /** Undefined: it does not last. Who did it first stays, until somebody gives another note or end. */
+  /**
+   * Undefined: it does not last. Who did it first stays, until somebody gives another note or end.
+   */
   acknowledge(id: string, by: string, terms: AcknowledgementTerms = {}): Problem | undefined {
     const entry = this.#entryAt(id)
     if (entry === undefined || entry.problem.until !== null) return undefined
@@ -302,7 +317,11 @@ export class ProblemBook {
     for (const observer of this.#observers) observer(problem)
   }
 
-  /** The same problem, if it was there a moment ago. @param since when the fault began, if that is known: after the end of an earlier one it is another */
+  /**
+   * The same problem, if it was there a moment ago.
+   * @param since when the fault began, if that is known: after the end of an earlier one it is
+   *   another
+   */
   #reopened(fault: string, now: number, since = 0): Entry | undefined {
     const entry = this.#past.findLast((past) => past.idPrefix === fault)
     const until = entry?.problem.until ?? now
@@ -320,8 +339,8 @@ export class ProblemBook {
   }
 
   /**
-   * A figure looks back for minutes. Nothing has failed since its cause ended, so it is over, too. A node that was cut off brings along what failed there
-   * meanwhile.
+   * A figure looks back for minutes. Nothing has failed since its cause ended, so it is over, too.
+   * A node that was cut off brings along what failed there meanwhile.
    */
   #isAftermath(fault: Suspicion): boolean {
     if (!isFigure(fault)) return false

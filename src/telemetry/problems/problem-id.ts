@@ -1,14 +1,18 @@
 /**
- * Ids of problems: `peer_vanished-1k3f9zq-t2v5x1`, from the code, the subject and the second in which it began.
+ * Ids of problems: `peer_vanished-1k3f9zq-t2v5x1`, from the code, the subject and the second in
+ * which it began.
  *
- * Nodes see the same problem begin at slightly different times. So a node that is asked for an id of another one looks for a problem of the same code
- * and subject that was there at that time.
+ * Nodes see the same problem begin at slightly different times. So a node that is asked for an id
+ * of another one looks for a problem of the same code and subject that was there at that time.
  */
 import { faultKey, type Suspicion } from '../doctor/finding.ts'
 
 type Fault = Pick<Suspicion, 'code' | 'place' | 'subject'>
 
-/** The same for a fault of the same kind and subject, whenever it is there. @param since Unix seconds */
+/**
+ * The same for a fault of the same kind and subject, whenever it is there.
+ * @param since Unix seconds
+ */
 export function problemId(fault: Fault, since: number): string {
   return `${faultId(fault)}-${Math.floor(since).toString(36)}`
 }

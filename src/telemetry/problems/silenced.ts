@@ -5,7 +5,8 @@ import type { Problem, Silence, Subject } from '../../wire/index.ts'
 export type SilencedThing = Pick<Problem, 'code' | 'nodes' | 'subjects'>
 
 /**
- * A problem of several nodes is silenced while each of them is. One that makes no node unhealthy is silenced with any node or cluster that it names.
+ * A problem of several nodes is silenced while each of them is. One that makes no node unhealthy is
+ * silenced with any node or cluster that it names.
  * @param clusterOf a node; undefined: not known
  */
 export function silenceOf(

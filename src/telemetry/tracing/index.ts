@@ -1,4 +1,7 @@
-/** Traces: spans of what a node does, where they are recorded, and reports for callers who ask for them. Start at tracer.ts. */
+/**
+ * Traces: spans of what a node does, where they are recorded, and reports for callers who ask for
+ * them. Start at tracer.ts.
+ */
 export {
   createOpenTelemetryRecorder,
   type OpenTelemetryApi,

@@ -1,4 +1,7 @@
-/** Spans as calls of the OpenTelemetry API. The API is handed in, since a process that registers no SDK need not even load it. */
+/**
+ * Spans as calls of the OpenTelemetry API. The API is handed in, since a process that registers no
+ * SDK need not even load it.
+ */
 import type {
   Span as ApiSpan,
   Tracer as ApiTracer,

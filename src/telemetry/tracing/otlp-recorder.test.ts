@@ -85,7 +85,10 @@ describe('a span as text of the OTLP', () => {
     expect(ours).toEqual(JSON.parse(text, withoutDefaults))
   })
 
-  /** What the protocol takes for granted where it is left out; and whole numbers, which have 64 bits there, as text. */
+  /**
+   * What the protocol takes for granted where it is left out; and whole numbers, which have 64 bits
+   * there, as text.
+   */
   function withoutDefaults(key: string, value: unknown): unknown {
     if (
       /^dropped|^events$/.test(key) ||

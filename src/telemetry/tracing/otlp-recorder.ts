@@ -1,9 +1,11 @@
 /**
- * Spans as text of the OTLP (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding). A node with a collector records them itself, since what
- * an SDK and its exporter do for a span costs about three times as much.
+ * Spans as text of the OTLP (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding). A
+ * node with a collector records them itself, since what an SDK and its exporter do for a span costs
+ * about three times as much.
  *
- * Where few calls are traced, all code for it runs cold and is many times slower than in a loop. So as little as can be is done while a call
- * waits: ids are drawn when somebody asks for them, and text is made for many spans at once.
+ * Where few calls are traced, all code for it runs cold and is many times slower than in a loop. So
+ * as little as can be is done while a call waits: ids are drawn when somebody asks for them, and
+ * text is made for many spans at once.
  */
 import type { SpanContext } from '@opentelemetry/api'
 import {
@@ -40,7 +42,10 @@ const KINDS: Readonly<Record<SpanKind, number>> = {
   producer: 4,
   consumer: 5,
 }
-/** `SpanFlags` of the protocol, beside those of the context: whether it is known where the parent is, and that it is on another node. */
+/**
+ * `SpanFlags` of the protocol, beside those of the context: whether it is known where the parent
+ * is, and that it is on another node.
+ */
 const PARENT_KNOWN = 0x100
 const PARENT_REMOTE = 0x200
 const SAMPLED = 1

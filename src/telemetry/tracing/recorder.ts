@@ -26,6 +26,9 @@ export interface RecordedSpan {
   readonly tracestate: string | undefined
   within<T>(work: () => T): T
   set(attributes: NonNullable<SpanInit['attributes']>): void
-  /** @param at Unix seconds; @param failure undefined: it succeeded */
+  /**
+   * @param at Unix seconds
+   * @param failure undefined: it succeeded
+   */
   end(at: number, failure: string | undefined): void
 }

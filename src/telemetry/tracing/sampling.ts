@@ -1,6 +1,7 @@
 /**
- * Every so many-th at random: each piece of work is taken with the same probability, independent of all others. Chance is asked once for each that
- * is taken, not for each that comes: what lies between two of them is geometrically distributed.
+ * Every so many-th at random: each piece of work is taken with the same probability, independent of
+ * all others. Chance is asked once for each that is taken, not for each that comes: what lies
+ * between two of them is geometrically distributed.
  */
 import type { Random } from '../../base/index.ts'
 

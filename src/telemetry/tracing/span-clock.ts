@@ -1,6 +1,7 @@
 /**
- * Time for spans: Unix seconds that advance with the monotonic clock, finer than the wall clock's own steps. Follows the wall clock when that was
- * set: two spans of one piece of work may then be apart by the correction, but neither lasts longer or shorter for it.
+ * Time for spans: Unix seconds that advance with the monotonic clock, finer than the wall clock's
+ * own steps. Follows the wall clock when that was set: two spans of one piece of work may then be
+ * apart by the correction, but neither lasts longer or shorter for it.
  */
 import type { Clock } from '../../base/index.ts'
 

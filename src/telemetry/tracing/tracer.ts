@@ -1,9 +1,11 @@
 /**
- * The tracer of one node: records spans where a recorder is there to take them, hands on the context where none is, and gathers reports of what was
- * done where a caller asked for those, which needs no recorder at all.
+ * The tracer of one node: records spans where a recorder is there to take them, hands on the
+ * context where none is, and gathers reports of what was done where a caller asked for those, which
+ * needs no recorder at all.
  *
- * Reports form a tree as spans do: work that was handed to other nodes reports inside of the span that handed it on. A node that works for
- * another adds its reports to those it was given, and sends them all on or back.
+ * Reports form a tree as spans do: work that was handed to other nodes reports inside of the span
+ * that handed it on. A node that works for another adds its reports to those it was given, and
+ * sends them all on or back.
  */
 import type {
   Clock,
@@ -72,7 +74,10 @@ export function createTracer({ clock, node, recorder }: TracerDeps): Tracer {
   }
 }
 
-/** Work for a trace that somebody decided not to record: the decision is handed on, and holds for the code that does the work. */
+/**
+ * Work for a trace that somebody decided not to record: the decision is handed on, and holds for
+ * the code that does the work.
+ */
 class UnrecordedSpan implements TraceSpan {
   readonly context: TraceContext
   readonly #recorder: TracerDeps['recorder']

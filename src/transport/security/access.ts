@@ -1,17 +1,21 @@
 /**
  * Access control: decides before a connection exists whether it may be made.
  *
- * There are two independent checks. *Origin*: a page from anywhere can open a WebSocket to a node on the visitor's machine or network, so browsers
- * are admitted only from loopback pages and from origins that the operator lists; programs send no `Origin` and pass. *Credential*: when tokens,
- * keys or client certificates are configured, one of them must be presented. A verified client certificate counts as well as a token. The
- * credential also decides whether the other side may be a node, see {@link RemoteIdentity.role}.
+ * There are two independent checks. *Origin*: a page from anywhere can open a WebSocket to a node
+ * on the visitor's machine or network, so browsers are admitted only from loopback pages and from
+ * origins that the operator lists; programs send no `Origin` and pass. *Credential*: when tokens,
+ * keys or client certificates are configured, one of them must be presented. A verified client
+ * certificate counts as well as a token. The credential also decides whether the other side may be
+ * a node, see {@link RemoteIdentity.role}.
  *
  * ```ts
- * const access = createAccess(env, { tokenFile: '/etc/mpreg/tokens', allowedOrigins: ['https://console.example.org'] })
+ * const access = createAccess(env, { tokenFile: '/etc/mpreg/tokens',
+ *   allowedOrigins: ['https://console.example.org'] })
  * await network.listen({ protocol: 'ws', host: '0.0.0.0', port: 10000, access }, accept)
  * ```
  *
- * Secrets are compared as digests, in constant time, with all entries; they are stored nowhere else and never logged.
+ * Secrets are compared as digests, in constant time, with all entries; they are stored nowhere else
+ * and never logged.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -22,22 +26,33 @@ import type { AccessPolicy, AccessRefused, AccessRequest, RemoteIdentity } from 
 import { AccessSettingsError, parseTokenFile } from './token-file.ts'
 
 export interface AccessOptions {
-  /** Origins of browser pages that are admitted besides loopback pages, as `https://host[:port]`; `*` admits every page. */
+  /**
+   * Origins of browser pages that are admitted besides loopback pages, as `https://host[:port]`;
+   * `*` admits every page.
+   */
   readonly allowedOrigins?: readonly string[]
   /** Bearer tokens by name. If any credential is configured, every connection must present one. */
   readonly tokens?: Readonly<Record<string, string>>
   /** Keys for the `X-API-Key` header, by name. */
   readonly apiKeys?: Readonly<Record<string, string>>
-  /** File with one `name:token` a line (`#` starts a comment). Changes take effect without restart; a file in use may become empty. */
+  /**
+   * File with one `name:token` a line (`#` starts a comment). Changes take effect without restart;
+   * a file in use may become empty.
+   */
   readonly tokenFile?: string
-  /** The same for nodes. Without any of these, the other credentials admit nodes too, except those of {@link clientSecrets}. */
+  /**
+   * The same for nodes. Without any of these, the other credentials admit nodes too, except those
+   * of {@link clientSecrets}.
+   */
   readonly peerTokens?: Readonly<Record<string, string>>
   readonly peerApiKeys?: Readonly<Record<string, string>>
   /** Tokens and keys that admit clients only, whatever else is set. */
   readonly clientSecrets?: readonly string[]
   /** The same by the names of tokens, keys and certificates. */
   readonly clientNames?: readonly string[]
-  /** Whose signed token it is, or why it is not accepted. Undefined: it is none that is known here. */
+  /**
+   * Whose signed token it is, or why it is not accepted. Undefined: it is none that is known here.
+   */
   readonly readSigned?: (
     token: string,
   ) => Promise<RemoteIdentity | Pick<AccessRefused, 'reason'> | undefined>
@@ -62,7 +77,10 @@ export interface Access extends AccessPolicy {
   readonly credentialsRequired: boolean
   /** Whose token or key is shown, of those for clients; signed ones are not among them. */
   holderOf(headers: AccessRequest['headers']): RemoteIdentity | undefined
-  /** Reads the token file now. True when its entries are in use; false when it is unusable and the old ones stay. */
+  /**
+   * Reads the token file now. True when its entries are in use; false when it is unusable and the
+   * old ones stay.
+   */
   reload(): Promise<boolean>
   snapshot(): AccessSnapshot
   /** Stops watching the token file. */
@@ -80,7 +98,10 @@ const REFUSED_ORIGIN: AccessRefused = { status: 403, reason: 'Origin not allowed
 /** Of whoever shows no credential, or none that is known here. */
 export const REFUSED_CREDENTIAL: AccessRefused = { status: 401, reason: 'Credential required' }
 
-/** The policy of a listener without one of its own: browsers from loopback pages only, no credential. */
+/**
+ * The policy of a listener without one of its own: browsers from loopback pages only, no
+ * credential.
+ */
 export const DEFAULT_ACCESS: AccessPolicy = {
   credentialsRequired: false,
   check: (request) => (originAllowed(request.headers.origin, []) ? ANONYMOUS : REFUSED_ORIGIN),
@@ -226,7 +247,10 @@ class AccessList implements Access {
     return credentials('bearer', entries, this.#roleOf)
   }
 
-  /** Counts what becomes of a request. @param identify called if its origin is admitted */
+  /**
+   * Counts what becomes of a request.
+   * @param identify called if its origin is admitted
+   */
   #decide(
     request: AccessRequest,
     identify: () => RemoteIdentity | AccessRefused,
@@ -269,8 +293,8 @@ class AccessList implements Access {
 }
 
 /**
- * True for a missing `Origin` (not a browser), a loopback page of any port, or a listed origin. `null` (a sandboxed frame or local file)
- * names no origin and is refused.
+ * True for a missing `Origin` (not a browser), a loopback page of any port, or a listed origin.
+ * `null` (a sandboxed frame or local file) names no origin and is refused.
  */
 export function originAllowed(origin: string | undefined, allowed: readonly string[]): boolean {
   if (origin === undefined || allowed.includes('*')) return true

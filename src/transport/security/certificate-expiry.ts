@@ -1,4 +1,7 @@
-/** Reminds an operator to renew the certificate of a listener: nobody can connect once it has expired, and the node itself notices nothing. */
+/**
+ * Reminds an operator to renew the certificate of a listener: nobody can connect once it has
+ * expired, and the node itself notices nothing.
+ */
 import { X509Certificate } from 'node:crypto'
 import type { TransportContext } from '../context.ts'
 

@@ -1,6 +1,7 @@
 /**
- * Reads files of certificates and keys: PEM in any text encoding, or DER. Unusable content is refused by name: if it were skipped, the gap would
- * show only when a connection fails, or when one succeeds that should not.
+ * Reads files of certificates and keys: PEM in any text encoding, or DER. Unusable content is
+ * refused by name: if it were skipped, the gap would show only when a connection fails, or when one
+ * succeeds that should not.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -16,7 +17,10 @@ export interface TlsMaterial {
 }
 
 export interface ReadOptions {
-  /** Refuse certificates that are not valid now: otherwise a dialer would refuse them later, connection by connection. */
+  /**
+   * Refuse certificates that are not valid now: otherwise a dialer would refuse them later,
+   * connection by connection.
+   */
   readonly isValidNow?: boolean
 }
 
@@ -34,7 +38,8 @@ export async function readTlsFiles(
   if (options.isValidNow === true) {
     const [own] = chain ?? []
     if (own !== undefined) checkDates(own, certFile as string)
-    // A bundle may contain some expired certificates; one without any valid certificate is a mistake.
+    // A bundle may contain some expired certificates; one without any valid certificate is a
+    // mistake.
     const [authority] = authorities ?? []
     if (authority !== undefined && authorities?.every(hasEnded) === true)
       checkDates(authority, caFile as string)

@@ -1,6 +1,6 @@
 /**
- * How a token or key is shown in the handshake. Whatever text the settings accept admits its holder, and a line end or blanks around it, as files and
- * variables have them, do not matter.
+ * How a token or key is shown in the handshake. Whatever text the settings accept admits its
+ * holder, and a line end or blanks around it, as files and variables have them, do not matter.
  */
 import type { DialOptions } from '../transport.ts'
 
@@ -8,7 +8,10 @@ import type { DialOptions } from '../transport.ts'
 const ONE_WORD = /^[\u0021-\u007e\u00a1-\u00ff]*$/
 const BEYOND_LATIN1 = /[\u0100-\uffff]/
 
-/** Headers for a dial. A token that they can not carry is added to the query of `url` (RFC 6750 §2.3). */
+/**
+ * Headers for a dial. A token that they can not carry is added to the query of `url` (RFC 6750
+ * §2.3).
+ */
 export function showSecrets(
   { apiKey, authToken }: Pick<DialOptions, 'apiKey' | 'authToken'>,
   url: URL,

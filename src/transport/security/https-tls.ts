@@ -7,11 +7,17 @@ import { loadServerTls, type ServerTlsOptions, TLS_VERSION_MIN, watchCertificate
 
 export interface HttpsTls {
   readonly options: ServerTlsOptions
-  /** Replaces the certificate of the running server when its files change. @returns how to stop */
+  /**
+   * Replaces the certificate of the running server when its files change.
+   * @returns how to stop
+   */
   follow(server: Server): Cancel
 }
 
-/** Clients may show a certificate where `caFile` says who signs them; none has to. @throws CertificateError (by way of the promise) */
+/**
+ * Clients may show a certificate where `caFile` says who signs them; none has to.
+ * @throws CertificateError (by way of the promise)
+ */
 export async function loadHttpsTls(env: Env, files: TlsOptions): Promise<HttpsTls> {
   const options = await loadServerTls('https', files)
   return {

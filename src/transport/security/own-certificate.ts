@@ -1,4 +1,7 @@
-/** When the certificate ends that a node shows to others: of its file, and of a renewed one from the moment it is used. */
+/**
+ * When the certificate ends that a node shows to others: of its file, and of a renewed one from the
+ * moment it is used.
+ */
 import { X509Certificate } from 'node:crypto'
 import type { Cancel, Env } from '../../base/index.ts'
 import type { TlsOptions } from '../transport.ts'

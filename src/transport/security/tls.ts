@@ -1,14 +1,16 @@
 /**
  * TLS for listeners and dialers: turns files into options for `node:tls`.
  *
- * A secure scheme is never unencrypted: a listener without certificate refuses to start, and `verify: false` disables the check of the other side,
- * not encryption. Certificates of a running listener are replaced when their files change; a broken replacement is logged and the old one stays in
- * use.
+ * A secure scheme is never unencrypted: a listener without certificate refuses to start, and
+ * `verify: false` disables the check of the other side, not encryption. Certificates of a running
+ * listener are replaced when their files change; a broken replacement is logged and the old one
+ * stays in use.
  */
 
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
-// Imported as a whole: with a named import that an older Node.js lacks, loading would fail before a message could name the required version.
+// Imported as a whole: with a named import that an older Node.js lacks, loading would fail before a
+// message could name the required version.
 import * as tls from 'node:tls'
 import {
   createSecureContext,
@@ -25,10 +27,16 @@ import { type ReadOptions, readTlsFiles, type TlsMaterial } from './certificate-
 
 export const TLS_VERSION_MIN = 'TLSv1.2'
 
-/** How often the files of a listener are checked, ms. Renewal tools replace them days before the old ones expire. */
+/**
+ * How often the files of a listener are checked, ms. Renewal tools replace them days before the old
+ * ones expire.
+ */
 export const CERTIFICATE_POLL_MS = 10_000
 
-/** Reads and tests the files. @throws CertificateError naming the file or the mismatch. */
+/**
+ * Reads and tests the files.
+ * @throws CertificateError naming the file or the mismatch.
+ */
 async function loadTlsMaterial(
   options: TlsOptions,
   readOptions?: ReadOptions,
@@ -53,7 +61,10 @@ function contextOf(
   }
 }
 
-/** For the start of a node: also rejects certificates that are not valid now. @throws CertificateError */
+/**
+ * For the start of a node: also rejects certificates that are not valid now.
+ * @throws CertificateError
+ */
 export async function proveTlsFiles(options: TlsOptions): Promise<void> {
   // Most nodes have no files, and OpenSSL needs 4 ms for its first context.
   if (Object.values(options).every((file) => file === undefined)) return
@@ -70,7 +81,10 @@ export type ServerTlsOptions = SecureContextOptions & {
   readonly rejectUnauthorized: boolean
 }
 
-/** Options of a secure listener. @throws CertificateError without certificate. */
+/**
+ * Options of a secure listener.
+ * @throws CertificateError without certificate.
+ */
 export async function loadServerTls(
   protocol: string,
   options: TlsOptions | undefined,
@@ -100,7 +114,10 @@ export interface ClientTlsOptions {
   readonly servername: string
 }
 
-/** Options of a secure dialer. SNI is the URL's host; an address literal is not a name and sends none. */
+/**
+ * Options of a secure dialer. SNI is the URL's host; an address literal is not a name and sends
+ * none.
+ */
 export async function loadClientTls(
   host: string,
   options: TlsOptions = NO_OPTIONS,
@@ -114,7 +131,10 @@ export async function loadClientTls(
 
 const NO_OPTIONS: TlsOptions = {}
 
-/** Reading the hundreds of authorities of the system takes 25 ms, so a context is reused while the files are unchanged. */
+/**
+ * Reading the hundreds of authorities of the system takes 25 ms, so a context is reused while the
+ * files are unchanged.
+ */
 const clientContexts = new WeakMap<
   TlsOptions,
   { readonly material: string; readonly context: SecureContext }
@@ -132,7 +152,10 @@ function clientContext(options: TlsOptions, material: TlsMaterial): SecureContex
   return context
 }
 
-/** The name in the verified client certificate: its common name, else the first of its alternative names, else its number; undefined without one. */
+/**
+ * The name in the verified client certificate: its common name, else the first of its alternative
+ * names, else its number; undefined without one.
+ */
 export function clientCertificateName(socket: TLSSocket): string | undefined {
   if (!socket.authorized) return undefined
   const { serialNumber, subject, subjectaltname: others } = socket.getPeerCertificate()
@@ -141,13 +164,19 @@ export function clientCertificateName(socket: TLSSocket): string | undefined {
   return common || firstAlternative(others ?? '') || `serial ${serialNumber}`
 }
 
-/** Node.js writes them as `DNS:a.example, URI:spiffe://b`, in JSON's quotes where a name has a comma or the like. */
+/**
+ * Node.js writes them as `DNS:a.example, URI:spiffe://b`, in JSON's quotes where a name has a comma
+ * or the like.
+ */
 function firstAlternative(names: string): string | undefined {
   const [, quoted, plain] = /^[^:]+:(?:("(?:[^"\\]|\\.)*")|([^,]*))/.exec(names) ?? []
   return quoted === undefined ? plain : (JSON.parse(quoted) as string)
 }
 
-/** Why a dial failed. @param transport as it begins the message: `TCP` */
+/**
+ * Why a dial failed.
+ * @param transport as it begins the message: `TCP`
+ */
 export function dialError(transport: string, url: string, error: Error): TransportConnectionError {
   const { code } = error as { readonly code?: unknown }
   const problem = firstLine(error)
@@ -182,7 +211,10 @@ export interface CertificateReloader {
   stop(): void
 }
 
-/** Watches the files of a listener, applies new certificates, and warns before the one in use expires. It polls, because renewal tools replace files behind links. */
+/**
+ * Watches the files of a listener, applies new certificates, and warns before the one in use
+ * expires. It polls, because renewal tools replace files behind links.
+ */
 export function watchCertificates(
   context: TransportContext,
   options: TlsOptions,
@@ -192,18 +224,25 @@ export function watchCertificates(
   const files = [options.certFile, options.keyFile, options.caFile].filter(
     (file) => file !== undefined,
   )
-  /** Of the files in use. Others are tried with each check: a certificate that is not valid yet soon is. */
+  /**
+   * Of the files in use. Others are tried with each check: a certificate that is not valid yet soon
+   * is.
+   */
   let used: string | undefined
   let complaint: string | undefined
   const expiry = new CertificateExpiry(context, String(options.certFile))
-  /** Checks run one after another: a requested one must not get the result of one that began before the files changed. */
+  /**
+   * Checks run one after another: a requested one must not get the result of one that began before
+   * the files changed.
+   */
   let tail: Promise<unknown> = Promise.resolve()
 
   async function look(force: boolean): Promise<boolean> {
     const state = await fingerprint(files)
     if (used === undefined) {
       used = state
-      // Those that the listener has just read. Whatever is wrong with them by now shows when they are loaded again.
+      // Those that the listener has just read. Whatever is wrong with them by now shows when they
+      // are loaded again.
       const { cert } = await readTlsFiles(options).catch((): TlsMaterial => ({}))
       if (cert !== undefined) expiry.follow(cert)
     }

@@ -9,8 +9,9 @@ export class AccessSettingsError extends TransportError {
 }
 
 /**
- * `name:token` a line; behind a blank, `#` begins a comment. A token is one word, so blanks and quotes around it are slips that would lock its
- * owner out. Error messages give line numbers, never contents.
+ * `name:token` a line; behind a blank, `#` begins a comment. A token is one word, so blanks and
+ * quotes around it are slips that would lock its owner out. Error messages give line numbers, never
+ * contents.
  */
 export function parseTokenFile(text: string, file: string): [string, string][] {
   const entries: [string, string][] = []

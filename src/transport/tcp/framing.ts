@@ -4,13 +4,15 @@
  * ```
  * message   uint32 length, length bytes
  * stream    uint32 0xFFFFFFFF, then chunks: uint32 length, uint32 flags, length bytes
- *           flags: 1 CONTINUE, 2 END (its bytes belong to the message), 4 ERROR (the sender gives up)
+ *           flags: 1 CONTINUE, 2 END (its bytes belong to the message),
+ *             4 ERROR (the sender gives up)
  * ping      the message `PING`, answered by the message `PONG`; neither is ever handed on
  * ```
  *
- * All integers are big-endian. However a byte stream is cut into pieces, {@link FrameParser} reports the same events. A message within one piece is
- * passed on without a copy. One that spans pieces is collected in a buffer that grows with the bytes that arrived, so that a large length without
- * data costs nothing.
+ * All integers are big-endian. However a byte stream is cut into pieces, {@link FrameParser}
+ * reports the same events. A message within one piece is passed on without a copy. One that spans
+ * pieces is collected in a buffer that grows with the bytes that arrived, so that a large length
+ * without data costs nothing.
  */
 
 import { MessageTooLargeError, StreamTooLargeError } from '../errors.ts'
@@ -75,7 +77,8 @@ export class FrameParser {
 
   /**
    * Takes the next bytes of the stream and reports what they complete.
-   * @throws MessageTooLargeError | StreamTooLargeError when a limit is exceeded: framing is lost, and the parser has stopped.
+   * @throws MessageTooLargeError | StreamTooLargeError when a limit is exceeded: framing is lost,
+   *   and the parser has stopped.
    */
   push(piece: Buffer): void {
     let at = 0
@@ -206,7 +209,10 @@ export class FrameParser {
     }
   }
 
-  /** Appends to the collected body, whose final size is at most `bytesMax`; doubling keeps the copying linear. */
+  /**
+   * Appends to the collected body, whose final size is at most `bytesMax`; doubling keeps the
+   * copying linear.
+   */
   #collect(piece: Buffer, at: number, take: number, bytesMax: number): void {
     const used = this.#bodyUsed + take
     if (used > this.#body.length) {

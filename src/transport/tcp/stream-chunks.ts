@@ -17,7 +17,10 @@ function encodeChunk(data: Uint8Array, flags: number): Buffer {
   return chunk
 }
 
-/** A whole message in stream mode: marker, full chunks, the last one marked as such. An empty message is one empty last chunk. */
+/**
+ * A whole message in stream mode: marker, full chunks, the last one marked as such. An empty
+ * message is one empty last chunk.
+ */
 export function* encodeStream(data: Buffer, chunkBytes: number): Generator<Buffer> {
   yield STREAM_START
   let at = 0

@@ -1,8 +1,9 @@
 /**
  * TCP transport (`tcp`, `tcps`): the framing of framing.ts over a plain or TLS socket.
  *
- * The transport answers pings itself, and both ways of sending a message (regular and stream) arrive at the same handler. It sends no pings on its
- * own: reference peers do not answer them by themselves, so idle links rely on the kernel's keep-alive.
+ * The transport answers pings itself, and both ways of sending a message (regular and stream)
+ * arrive at the same handler. It sends no pings on its own: reference peers do not answer them by
+ * themselves, so idle links rely on the kernel's keep-alive.
  */
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
@@ -119,7 +120,8 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
     const started = clock.monotonic()
     return new Promise((resolve, reject) => {
       const timeoutMs = HEARTBEAT_TIMEOUT_MS[this.kind]
-      // A late pong must still count for this ping and not for the next, so its place in the queue stays.
+      // A late pong must still count for this ping and not for the next, so its place in the queue
+      // stays.
       const answered = () => {
         cancel()
         resolve(clock.monotonic() - started)
@@ -136,7 +138,10 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
     })
   }
 
-  /** Closes the connection if no message comes. If one is still arriving, it has more time, as long as it grows. */
+  /**
+   * Closes the connection if no message comes. If one is still arriving, it has more time, as long
+   * as it grows.
+   */
   expectMessage(timeoutMs: number): void {
     if (timeoutMs === Number.POSITIVE_INFINITY) return
     const { socket } = this
@@ -147,7 +152,8 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
       const before = seenBytes
       seenBytes = socket.bytesRead
       if (seenBytes !== before) return
-      // If this process itself stood still, the message waits unread in the kernel: it is read before this runs.
+      // If this process itself stood still, the message waits unread in the kernel: it is read
+      // before this runs.
       timers.after(0, () => {
         if (this.#hasReceived || socket.bytesRead !== before) return
         this.discard(

@@ -1,12 +1,15 @@
 /**
- * Serves several protocols together: opens a listener for each, manages their ports, and passes every accepted connection to one handler.
+ * Serves several protocols together: opens a listener for each, manages their ports, and passes
+ * every accepted connection to one handler.
  *
  * ```ts
- * const adapter = createMultiProtocolAdapter({ env, network, ports }, { handler: (protocol, connection) => serve(connection) })
+ * const adapter = createMultiProtocolAdapter({ env, network, ports },
+ *   { handler: (protocol, connection) => serve(connection) })
  * await adapter.start(['ws', 'tcp'])
  * ```
  *
- * With a base port each protocol has a fixed offset from it; without one each gets a port of its own from the allocator.
+ * With a base port each protocol has a fixed offset from it; without one each gets a port of its
+ * own from the allocator.
  */
 
 import type { Env, LogScope } from '../../base/index.ts'
@@ -28,7 +31,10 @@ export interface PortAssignment {
 export type ProtocolListenOptions = Omit<ListenOptions, 'protocol' | 'host' | 'port' | 'kind'>
 
 export interface AdapterOptions {
-  /** Receives every accepted connection; it must attach to it at once. If it throws or rejects, the connection is closed. */
+  /**
+   * Receives every accepted connection; it must attach to it at once. If it throws or rejects, the
+   * connection is closed.
+   */
   handler(protocol: SocketProtocolId, connection: Connection): void | Promise<void>
   readonly connectionType?: ConnectionKind | undefined
   /** Listener options by protocol; a secure protocol needs its certificate here. */
@@ -36,7 +42,10 @@ export interface AdapterOptions {
     | Readonly<Partial<Record<SocketProtocolId, ProtocolListenOptions>>>
     | undefined
   readonly host?: string | undefined
-  /** 0: an allocated port for each protocol. Otherwise the port of `ws`; `wss`, `tcp` and `tcps` follow it in this order. */
+  /**
+   * 0: an allocated port for each protocol. Otherwise the port of `ws`; `wss`, `tcp` and `tcps`
+   * follow it in this order.
+   */
   readonly basePort?: number | undefined
   readonly portCategory?: PortCategory | undefined
   readonly portAssignmentCallback?:
@@ -71,7 +80,10 @@ export interface AdapterSnapshot {
 
 export interface MultiProtocolAdapter {
   readonly isRunning: boolean
-  /** @throws AdapterError when it is running already; if one protocol fails to open, those opened before it are closed again. */
+  /**
+   * @throws AdapterError when it is running already; if one protocol fails to open, those opened
+   *   before it are closed again.
+   */
   start(protocols?: readonly SocketProtocolId[]): Promise<void>
   stop(): Promise<void>
   addProtocol(protocol: SocketProtocolId): Promise<string>

@@ -1,7 +1,9 @@
 /**
- * Matches answers with requests and measures their time: starts, completions, a bounded history and statistics over it.
+ * Matches answers with requests and measures their time: starts, completions, a bounded history and
+ * statistics over it.
  *
- * A request that is never completed is dropped after a timeout. The timer for this runs only while requests are open.
+ * A request that is never completed is dropped after a timeout. The timer for this runs only while
+ * requests are open.
  */
 
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
@@ -9,7 +11,10 @@ import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 export interface CorrelationOptions {
   /** A start without completion is dropped after this time, ms. */
   readonly timeoutMs?: number | undefined
-  /** How many completed requests are kept. Also the most open ones at once; beyond it, the oldest is dropped. */
+  /**
+   * How many completed requests are kept. Also the most open ones at once; beyond it, the oldest is
+   * dropped.
+   */
   readonly historyMax?: number | undefined
 }
 

@@ -1,7 +1,8 @@
 /**
  * The endpoints of this process by purpose and protocol, for monitoring and tools.
  *
- * One registry serves the whole process ({@link endpointRegistry}); an entry is replaced by a newer one of the same key.
+ * One registry serves the whole process ({@link endpointRegistry}); an entry is replaced by a newer
+ * one of the same key.
  */
 
 import { hostForUrl } from '../../base/index.ts'

@@ -1,9 +1,10 @@
 /**
- * A multi-protocol adapter that also sends requests to remote endpoints. Each endpoint has a circuit breaker; each request is matched with its
- * answer and counts for the endpoint's health.
+ * A multi-protocol adapter that also sends requests to remote endpoints. Each endpoint has a
+ * circuit breaker; each request is matched with its answer and counts for the endpoint's health.
  *
- * Each endpoint has one connection, dialed on demand and reused. Requests over it take turns, since only their order shows which answer belongs to
- * which request. Every number in the snapshot comes from operations that took place.
+ * Each endpoint has one connection, dialed on demand and reused. Requests over it take turns, since
+ * only their order shows which answer belongs to which request. Every number in the snapshot comes
+ * from operations that took place.
  */
 
 import { type Clock, defined } from '../../base/index.ts'
@@ -73,8 +74,9 @@ export interface EnhancedAdapter extends Omit<MultiProtocolAdapter, 'snapshot'> 
   /**
    * Sends one message to an endpoint of an active protocol and waits for the next message from it.
    *
-   * With correlation tracking a failed call resolves with `success: false`; without it rejects. An inactive protocol and an open breaker
-   * always reject: `Protocol <p> not active`, `Circuit breaker open for <endpoint>`.
+   * With correlation tracking a failed call resolves with `success: false`; without it rejects. An
+   * inactive protocol and an open breaker always reject: `Protocol <p> not active`, `Circuit
+   * breaker open for <endpoint>`.
    */
   request(
     endpoint: string,

@@ -1,10 +1,13 @@
 /**
- * Ports for listeners without a configured one, unique among all processes of this machine that use this allocator.
+ * Ports for listeners without a configured one, unique among all processes of this machine that use
+ * this allocator.
  *
- * A port is claimed by a lock file (`port-locks.ts`), then tested by binding it once. Directory and format of the lock files are shared with
- * reference processes. The test bind always decides, so a lost lock costs a retry and causes no conflict.
+ * A port is claimed by a lock file (`port-locks.ts`), then tested by binding it once. Directory and
+ * format of the lock files are shared with reference processes. The test bind always decides, so a
+ * lost lock costs a retry and causes no conflict.
  *
- * Test workers running in parallel each get their own slice of every range; other processes have the whole range.
+ * Test workers running in parallel each get their own slice of every range; other processes have
+ * the whole range.
  */
 
 import { createSocket } from 'node:dgram'
@@ -72,8 +75,10 @@ const PART_PORTS_MIN = 100
 
 export interface PortAllocator {
   /**
-   * A port that no other process has. `preferred` is taken when it lies in this process's part of the range and is free.
-   * @throws PortAllocationError for an unknown category or an exhausted range (`testing` goes on in `research`).
+   * A port that no other process has. `preferred` is taken when it lies in this process's part of
+   * the range and is free.
+   * @throws PortAllocationError for an unknown category or an exhausted range (`testing` goes on in
+   *   `research`).
    */
   allocate(category?: PortCategory, preferred?: number): Promise<number>
   /** `count` ports or none. */
@@ -101,7 +106,10 @@ class LockedPorts implements PortAllocator {
   readonly #worker: Worker
   /** The ports of this process. */
   readonly #locks = new Map<number, PortLock>()
-  /** Where the search in each range goes on: late packets may still arrive for a port that was just released. */
+  /**
+   * Where the search in each range goes on: late packets may still arrive for a port that was just
+   * released.
+   */
   readonly #next = new Map<PortCategory, number>()
 
   readonly #exit = (): void => this.close()
@@ -240,7 +248,10 @@ function namedWorkerId(
   return undefined
 }
 
-/** The ports of a category this worker may use, both ends inclusive. @throws PortAllocationError naming the known categories. */
+/**
+ * The ports of a category this worker may use, both ends inclusive.
+ * @throws PortAllocationError naming the known categories.
+ */
 function sliceOf(category: PortCategory, worker: Worker): { start: number; end: number } {
   const range: PortRange | undefined = PORT_RANGES[category]
   if (range === undefined) {

@@ -1,9 +1,10 @@
 /**
  * Lock files that keep processes of one machine from taking the same port.
  *
- * All users share one directory, writable for all who may write to its parent. A process that can not lock there (another user owns the
- * directory, or left a stale lock that only they may remove) locks in a directory of its own user. Where nothing can be written there is no lock:
- * they only save retries, and the operating system decides who gets a port.
+ * All users share one directory, writable for all who may write to its parent. A process that can
+ * not lock there (another user owns the directory, or left a stale lock that only they may remove)
+ * locks in a directory of its own user. Where nothing can be written there is no lock: they only
+ * save retries, and the operating system decides who gets a port.
  */
 
 import {
@@ -37,7 +38,10 @@ export interface PortLocks {
 const LOCK_DIRECTORY = 'mpreg_port_locks'
 /** An invalid lock file may be half written: it is left alone for this long, s. */
 const UNREADABLE_GRACE_S = 5
-/** At start, locks older than this are removed whatever process wrote them, s: a process that old has its port bound. */
+/**
+ * At start, locks older than this are removed whatever process wrote them, s: a process that old
+ * has its port bound.
+ */
 const SWEEP_AGE_S = 3600
 /** Lock files are shorter. A longer file is no lock, and is not read. */
 const LOCK_BYTES_MAX = 200
@@ -85,7 +89,10 @@ function lockIn(file: string, text: string): PortLock {
   }
 }
 
-/** Makes a lock directory. Returns whether it can be used; a symbolic link can not, since it may lead to files that are no locks. */
+/**
+ * Makes a lock directory. Returns whether it can be used; a symbolic link can not, since it may
+ * lead to files that are no locks.
+ */
 function prepare(
   directory: string,
   base: string,
@@ -135,7 +142,8 @@ function create(file: string, text: string): Outcome {
 }
 
 /**
- * Several processes may try at once: each moves the file aside first, and one that finds it has moved a fresh lock puts it back.
+ * Several processes may try at once: each moves the file aside first, and one that finds it has
+ * moved a fresh lock puts it back.
  */
 function removeStale(file: string, seen: string): 'removed' | 'taken' | 'impossible' {
   const aside = `${file}.${process.pid}.stale`
@@ -149,7 +157,8 @@ function removeStale(file: string, seen: string): 'removed' | 'taken' | 'impossi
     try {
       linkSync(aside, file)
     } catch {
-      // Another process has locked the port meanwhile; the owner of the moved lock finds out when it reads its text back.
+      // Another process has locked the port meanwhile; the owner of the moved lock finds out when
+      // it reads its text back.
     }
   }
   removeQuietly(aside)

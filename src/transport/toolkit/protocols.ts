@@ -1,6 +1,6 @@
 /**
- * What each protocol offers, as data: for documentation, for tools, and for people who write a client in another language and need a working
- * example of the framing.
+ * What each protocol offers, as data: for documentation, for tools, and for people who write a
+ * client in another language and need a working example of the framing.
  */
 
 import { MESSAGE_BYTES_MAX, TCP_KEEPALIVE_IDLE_MS } from '../constants.ts'

@@ -1,4 +1,7 @@
-/** The endpoints that an adapter sends requests to: one connection, one circuit breaker and one queue of requests for each. */
+/**
+ * The endpoints that an adapter sends requests to: one connection, one circuit breaker and one
+ * queue of requests for each.
+ */
 import type { Env } from '../../base/index.ts'
 import {
   CircuitBreaker,
@@ -23,7 +26,9 @@ export interface RemoteEndpointsOptions {
   readonly isMonitored: boolean
 }
 
-/** Endpoints remembered; beyond it, the one called longest ago is dropped, unless it is connected. */
+/**
+ * Endpoints remembered; beyond it, the one called longest ago is dropped, unless it is connected.
+ */
 const REMOTES_MAX = 1_000
 
 export interface RemoteEndpoint {
@@ -173,7 +178,8 @@ export class RemoteEndpoints {
     const connection = await this.#network.dial(endpoint.url, this.#options.dial)
     endpoint.connection = connection
     if (this.#options.isMonitored) endpoint.connectionHealth = endpoint.health.open(connection.id)
-    // A connection that was given up may still deliver messages; only those of the current one count.
+    // A connection that was given up may still deliver messages; only those of the current one
+    // count.
     const isCurrent = (): boolean => endpoint.connection === connection
     connection.attach({
       message: (text) => {

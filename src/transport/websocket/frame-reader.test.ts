@@ -68,7 +68,8 @@ describe.each([
   ['client', false],
 ])('reading ahead of the library in a %s', (_side, isServer) => {
   const frames = fc.record({
-    // Whole messages, fragments, ping and pong; rarely a close frame, an extension bit or an unknown opcode.
+    // Whole messages, fragments, ping and pong; rarely a close frame, an extension bit or an
+    // unknown opcode.
     first: rarely(
       fc.constantFrom(0x81, 0x82, 0x82, 0x82, 0x82, 0x89, 0x8a),
       fc.constantFrom(0x02, 0x00, 0x80, 0x88, 0xc2, 0x83),

@@ -1,9 +1,11 @@
 /**
- * Reads the common WebSocket frame (RFC 6455 §5.2) where it lies: a whole, unfragmented message within one chunk of the socket.
+ * Reads the common WebSocket frame (RFC 6455 §5.2) where it lies: a whole, unfragmented message
+ * within one chunk of the socket.
  *
- * The `ws` library makes several buffers and an event for each frame, and unmasks byte by byte. That costs more than a small call. The library still
- * gets all other bytes: control frames, fragments, frames that span chunks, and everything invalid or too large. So it alone decides what is an
- * error. A test compares both ways.
+ * The `ws` library makes several buffers and an event for each frame, and unmasks byte by byte.
+ * That costs more than a small call. The library still gets all other bytes: control frames,
+ * fragments, frames that span chunks, and everything invalid or too large. So it alone decides what
+ * is an error. A test compares both ways.
  */
 import { Writable } from 'node:stream'
 import { applyMask } from './masking.ts'
@@ -13,7 +15,10 @@ export interface MessageSink {
   received(chunk: Buffer, start: number, end: number): void
 }
 
-/** The `Receiver` of the library, with its private state. A version that lacks a part of it gets all bytes; frame-reader.test.ts then fails. */
+/**
+ * The `Receiver` of the library, with its private state. A version that lacks a part of it gets all
+ * bytes; frame-reader.test.ts then fails.
+ */
 export interface LibraryReceiver extends Writable {
   readonly _isServer: boolean
   readonly _state: number
@@ -54,7 +59,10 @@ const LENGTH_16 = 126
 /** The library does not unmask with a key of zeros. */
 const NO_MASK = Buffer.alloc(4)
 
-/** From now on, common frames reach `sink` without the receiver. The receiver must emit its messages synchronously, to keep their order. */
+/**
+ * From now on, common frames reach `sink` without the receiver. The receiver must emit its messages
+ * synchronously, to keep their order.
+ */
 export function readAheadOf(receiver: LibraryReceiver, sink: MessageSink): void {
   if (!PRIVATE_MEMBERS.every((name) => name in receiver)) return
   receiver.sink = sink

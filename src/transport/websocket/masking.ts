@@ -2,7 +2,10 @@
 import { randomFillSync } from 'node:crypto'
 import { BATCH_BYTES } from '../turn-writer.ts'
 
-/** XORs the bytes from `start` to `end` with the four bytes of `key` (first byte lowest), most of them a word at a time. */
+/**
+ * XORs the bytes from `start` to `end` with the four bytes of `key` (first byte lowest), most of
+ * them a word at a time.
+ */
 export function applyMask(target: Buffer, start: number, end: number, key: number): void {
   const view = viewOf(target)
   let at = start
@@ -24,7 +27,10 @@ function viewOf(target: Buffer): DataView {
   return view
 }
 
-/** Masks must be unpredictable to the page or program that chose the payload (RFC 6455 §10.3): they come from a secure source, in bulk. */
+/**
+ * Masks must be unpredictable to the page or program that chose the payload (RFC 6455 §10.3): they
+ * come from a secure source, in bulk.
+ */
 const masks = new Int32Array(2048)
 let masksUsed = masks.length
 

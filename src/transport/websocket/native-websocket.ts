@@ -1,8 +1,8 @@
 /**
  * Dialer over the platform's own WebSocket, for pages (and any other runtime that has one).
  *
- * Pages can not do some things, so they are missing here: request headers (a token is sent as the query parameter `access_token`, an API key not at
- * all), transport pings, pausing, TCP.
+ * Pages can not do some things, so they are missing here: request headers (a token is sent as the
+ * query parameter `access_token`, an API key not at all), transport pings, pausing, TCP.
  */
 
 import { nextConnectionId } from '../connection-id.ts'
@@ -37,7 +37,10 @@ import type {
 import { parseDialUrl, withoutQuery } from '../url.ts'
 import { closeReason } from './close-reason.ts'
 
-/** Opens a WebSocket with the options that the platform supports. Others (TLS files, keep-alive) are ignored. */
+/**
+ * Opens a WebSocket with the options that the platform supports. Others (TLS files, keep-alive) are
+ * ignored.
+ */
 export function dialNativeWebSocket(url: string, options: DialOptions = {}): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const { signal } = options

@@ -1,8 +1,9 @@
 /**
- * WebSocket data frames (RFC 6455 §5.2) as this transport sends them: one unfragmented, uncompressed binary frame a message.
+ * WebSocket data frames (RFC 6455 §5.2) as this transport sends them: one unfragmented,
+ * uncompressed binary frame a message.
  *
- * Servers send unmasked frames, clients masked ones. The WebSocket library writes the control frames. Because
- * each frame is written whole, the two writers never mix.
+ * Servers send unmasked frames, clients masked ones. The WebSocket library writes the control
+ * frames. Because each frame is written whole, the two writers never mix.
  */
 
 import type { Framing } from '../turn-writer.ts'

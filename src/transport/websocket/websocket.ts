@@ -1,11 +1,14 @@
 /**
  * WebSocket transport (`ws`, `wss`): listener and dialer.
  *
- * The `ws` library does the handshake, the control frames, and the inbound frames that frame-reader.ts leaves to it. Outbound messages bypass its
- * sender: they are framed in {@link TurnWriter} and written to the socket that the library reads from, which both HTTP upgrade events provide.
- * Every frame is written whole and nothing is compressed, so the two writers can not interleave within a frame.
+ * The `ws` library does the handshake, the control frames, and the inbound frames that
+ * frame-reader.ts leaves to it. Outbound messages bypass its sender: they are framed in
+ * {@link TurnWriter} and written to the socket that the library reads from, which both HTTP upgrade
+ * events provide. Every frame is written whole and nothing is compressed, so the two writers can
+ * not interleave within a frame.
  *
- * Any path is accepted, queries are ignored, no subprotocol is ever selected. Messages are sent as binary and accepted as binary or text.
+ * Any path is accepted, queries are ignored, no subprotocol is ever selected. Messages are sent as
+ * binary and accepted as binary or text.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -81,7 +84,10 @@ interface WebSocketInit extends ConnectionInit {
   readonly pongTimeoutMs: number
 }
 
-/** A library socket with a reference to our connection, so that listeners are shared functions instead of five closures each. */
+/**
+ * A library socket with a reference to our connection, so that listeners are shared functions
+ * instead of five closures each.
+ */
 class OwnedWebSocket extends WebSocket {
   connection: WebSocketConnection | undefined = undefined
 
@@ -97,7 +103,10 @@ class OwnedWebSocket extends WebSocket {
 }
 
 const SILENT = -1
-/** Pings in a row that are left out because messages arrive. The next one is sent all the same: it measures the round trip. */
+/**
+ * Pings in a row that are left out because messages arrive. The next one is sent all the same: it
+ * measures the round trip.
+ */
 const PINGS_SKIPPED_MAX = 8
 
 class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
@@ -107,7 +116,10 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   readonly #ws: OwnedWebSocket
   #receivedBytesMax: number
   #pingDueMs: number
-  /** When the pong for the last keep-alive ping is overdue. 0: none is awaited, and a message has come since; {@link SILENT}: none has. */
+  /**
+   * When the pong for the last keep-alive ping is overdue. 0: none is awaited, and a message has
+   * come since; {@link SILENT}: none has.
+   */
   #pongDueMs = SILENT
   #pingsSkipped = 0
   /** When the last keep-alive ping was sent, by the clock; NaN once it was answered. */
@@ -136,7 +148,8 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
 
   receiveUpTo(bytesMax: number): void {
     this.#receivedBytesMax = bytesMax
-    // The library sets the limit only when it creates a socket. The limit must apply to the length in a frame's header, before the bytes arrive.
+    // The library sets the limit only when it creates a socket. The limit must apply to the length
+    // in a frame's header, before the bytes arrive.
     this.#ws.receiver._maxPayload = bytesMax
   }
 
@@ -176,7 +189,8 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   sweep(nowMs: number): void {
     if (!this.isOpen) return
     if (this.isPaused) {
-      // Pongs may be waiting unread behind requests while reading is paused: only the progress of our own writing counts.
+      // Pongs may be waiting unread behind requests while reading is paused: only the progress of
+      // our own writing counts.
       this.#pongDueMs = SILENT
       this.sweepStall(nowMs)
       return
@@ -304,7 +318,10 @@ export type UpgradeOptions = Omit<ListenOptions, 'host' | 'port' | 'tls'>
 /** Makes connections of the upgrade requests of an HTTP server. */
 export interface Upgrades {
   readonly connections: AcceptedConnections
-  /** Takes the arguments of the server's `upgrade` event, and answers with a connection or a refusal. */
+  /**
+   * Takes the arguments of the server's `upgrade` event, and answers with a connection or a
+   * refusal.
+   */
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
 }
 
@@ -482,7 +499,10 @@ function onPlainRequest(_request: IncomingMessage, response: ServerResponse): vo
   response.end(body)
 }
 
-/** Headers of the handshake itself. They are not needed later, and thousands of idle connections would keep them. */
+/**
+ * Headers of the handshake itself. They are not needed later, and thousands of idle connections
+ * would keep them.
+ */
 const FORGOTTEN_HEADERS = new Set([
   'host',
   'connection',

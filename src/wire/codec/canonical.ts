@@ -1,8 +1,9 @@
 /**
  * Canonical text: the one form of a JSON document for digests and signatures.
  *
- * Keys sorted by code point at every level, no blanks, everything outside printable ASCII as `\uXXXX`. Integers print as digits, floats as
- * {@link canonicalFloat}; a float without fraction is given as `float(1)`, since a JavaScript number does not show the difference.
+ * Keys sorted by code point at every level, no blanks, everything outside printable ASCII as
+ * `\uXXXX`. Integers print as digits, floats as {@link canonicalFloat}; a float without fraction is
+ * given as `float(1)`, since a JavaScript number does not show the difference.
  */
 import { isPlainText, RawJson } from './json.ts'
 import { scanArray, scanObject, valueText } from './json-scan.ts'
@@ -40,7 +41,10 @@ export function hasOwnForm(value: object): value is { toJSON(): unknown } {
   return 'toJSON' in value && typeof value.toJSON === 'function'
 }
 
-/** The same for a document that is still text: the spelling of its numbers shows whether they are integers or floats. */
+/**
+ * The same for a document that is still text: the spelling of its numbers shows whether they are
+ * integers or floats.
+ */
 function canonicalText(text: string): string {
   switch (text[0]) {
     case '{': {
@@ -75,8 +79,9 @@ function canonicalMembers(keys: string[], textOf: (key: string) => string | unde
 }
 
 /**
- * Shortest digits that read back the same, always with a fraction or an exponent: positional for decimal exponents from -4 to 15, else
- * scientific with a sign and at least two exponent digits (`1e-05`).
+ * Shortest digits that read back the same, always with a fraction or an exponent: positional for
+ * decimal exponents from -4 to 15, else scientific with a sign and at least two exponent digits
+ * (`1e-05`).
  * @throws TypeError for NaN and infinities
  */
 export function canonicalFloat(value: number): string {

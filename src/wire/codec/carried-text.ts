@@ -1,13 +1,16 @@
 /**
- * JSON that is passed on as the text it arrived in must be readable for every receiver. Other implementations refuse a whole frame, with everything
- * in it, for half a character, a number beyond a double or very deep nesting. So the first node that receives such a text repairs or refuses it.
+ * JSON that is passed on as the text it arrived in must be readable for every receiver. Other
+ * implementations refuse a whole frame, with everything in it, for half a character, a number
+ * beyond a double or very deep nesting. So the first node that receives such a text repairs or
+ * refuses it.
  */
 import { FrameError } from '../errors.ts'
 import { isLossy, JSON_DEPTH_MAX, RawJson } from './json.ts'
 import { scanArray, scanObject, skipString } from './json-scan.ts'
 
 /**
- * A value of a parsed frame that will be passed on: the value itself if a round trip is faithful, else its slice of the frame.
+ * A value of a parsed frame that will be passed on: the value itself if a round trip is faithful,
+ * else its slice of the frame.
  * @throws FrameError as {@link refuseUnfit}
  * @internal
  */
@@ -71,7 +74,10 @@ export function tooDeep(where: string): FrameError {
   return new FrameError(where, `must not nest deeper than ${JSON_DEPTH_MAX} levels`)
 }
 
-/** Whether arrays and objects are nested deeper than this many levels. `text` need not be JSON; strings are skipped. */
+/**
+ * Whether arrays and objects are nested deeper than this many levels. `text` need not be JSON;
+ * strings are skipped.
+ */
 export function nestsDeeper(text: string, levelsMax: number): boolean {
   if (text.length <= 2 * levelsMax || !hasBrackets(text, levelsMax)) return false
   let depth = 0
@@ -93,7 +99,10 @@ const CLOSE_ARRAY = 93
 const OPEN_OBJECT = 123
 const CLOSE_OBJECT = 125
 
-/** Whether there are more opening brackets than this. Most texts have few, and a search for one character is by far the quickest test. */
+/**
+ * Whether there are more opening brackets than this. Most texts have few, and a search for one
+ * character is by far the quickest test.
+ */
 function hasBrackets(text: string, max: number): boolean {
   let found = 0
   for (const bracket of ['[', '{']) {
@@ -103,7 +112,10 @@ function hasBrackets(text: string, max: number): boolean {
   return false
 }
 
-/** A double ends near 1.8e308: a larger number has an exponent of three digits, or this many digits in a row. */
+/**
+ * A double ends near 1.8e308: a larger number has an exponent of three digits, or this many digits
+ * in a row.
+ */
 const LONG_EXPONENT = /[\d.][eE]\+?\d{3}/
 const DIGITS_MAX = 308
 

@@ -1,7 +1,9 @@
 /**
- * Ed25519 (RFC 8032) and SHA-256 by the platform, as signed records of the fabric have them: synchronous, keys and signatures as hex of the raw bytes.
+ * Ed25519 (RFC 8032) and SHA-256 by the platform, as signed records of the fabric have them:
+ * synchronous, keys and signatures as hex of the raw bytes.
  *
- * Making a key object of raw bytes costs about a third of a verification, so the objects of the keys used last are kept.
+ * Making a key object of raw bytes costs about a third of a verification, so the objects of the
+ * keys used last are kept.
  */
 import {
   createHash,
@@ -12,7 +14,10 @@ import {
   verify,
 } from 'node:crypto'
 
-/** What stands before the 32 bytes of a seed in PKCS #8, and before those of a public key in SPKI (RFC 8410), hex. */
+/**
+ * What stands before the 32 bytes of a seed in PKCS #8, and before those of a public key in SPKI
+ * (RFC 8410), hex.
+ */
 const SEED_PREFIX = '302e020100300506032b657004220420'
 const PUBLIC_PREFIX = '302a300506032b6570032100'
 const PUBLIC_PREFIX_BYTES = PUBLIC_PREFIX.length / 2
@@ -27,9 +32,15 @@ export interface Ed25519 {
   sha256Hex(bytes: Uint8Array): string
   /** @throws TypeError when the seed is not 32 bytes in hex */
   ed25519PublicKey(seedHex: string): string
-  /** Signature of the text's UTF-8 bytes. @throws TypeError when the seed is not 32 bytes in hex */
+  /**
+   * Signature of the text's UTF-8 bytes.
+   * @throws TypeError when the seed is not 32 bytes in hex
+   */
   ed25519Sign(seedHex: string, text: string): string
-  /** False for anything that is not a valid signature, malformed keys and signatures included; never throws. */
+  /**
+   * False for anything that is not a valid signature, malformed keys and signatures included; never
+   * throws.
+   */
   ed25519Verify(publicKeyHex: string, signatureHex: string, text: string): boolean
   /** The same in another thread: for many signatures at once, on a machine with several cores. */
   ed25519VerifyApart(publicKeyHex: string, signatureHex: string, text: string): Promise<boolean>

@@ -1,14 +1,16 @@
 /**
- * Records inside other frames: one declaration gives the TypeScript type, the JSON Schema, a reader that fills in defaults, and a writer that
- * prints every number as its declared type.
+ * Records inside other frames: one declaration gives the TypeScript type, the JSON Schema, a reader
+ * that fills in defaults, and a writer that prints every number as its declared type.
  *
- *     const link = record({ cluster_id: text(''), latency_ms: float(0), bandwidth_mbps: nullable(int()) })
+ *     const link = record({ cluster_id: text(''), latency_ms: float(0),
+ *       bandwidth_mbps: nullable(int()) })
  *     type Link = RecordOf<typeof link>
  *     link.write({ cluster_id: 'moss', latency_ms: 3, bandwidth_mbps: null })
  *     // {"cluster_id":"moss","latency_ms":3.0,"bandwidth_mbps":null}
  *
- * Reading is as lenient as the protocol asks: unknown members are ignored, an absent or null member takes its default. For any other invalid member
- * it throws {@link FrameError} with the member's path.
+ * Reading is as lenient as the protocol asks: unknown members are ignored, an absent or null member
+ * takes its default. For any other invalid member it throws {@link FrameError} with the member's
+ * path.
  */
 import { type TObject, type TSchema, Type } from 'typebox'
 import { copiedText, isObject, type VectorClock } from '../../base/index.ts'
@@ -32,7 +34,10 @@ export interface Field<T> {
   readonly schema: TSchema
   /** True when the reader needs the position of the value in the text. */
   readonly usesText: boolean
-  /** @param value undefined when absent. @throws FrameError */
+  /**
+   * @param value undefined when absent.
+   * @throws FrameError
+   */
   read(value: unknown, reading: Reading, at: number): T
   /** JSON text; undefined leaves the member out. */
   write(value: T): string | undefined
@@ -142,7 +147,9 @@ export function list<T>(element: Field<T>): RecordField<readonly T[]> {
   }
 }
 
-/** An object with free keys and members of one kind. A key may be anything, `__proto__` included. */
+/**
+ * An object with free keys and members of one kind. A key may be anything, `__proto__` included.
+ */
 export function mapOf<T>(member: Field<T>): RecordField<Readonly<Record<string, T>>> {
   return {
     schema: Type.Record(Type.String(), member.schema),
@@ -251,7 +258,10 @@ export const textOrNull: RecordField<string | null> = scalar(
   encodeJson,
 )
 
-/** An integer; fractions are cut off, numeric strings accepted. Without `otherwise` it may not be absent. */
+/**
+ * An integer; fractions are cut off, numeric strings accepted. Without `otherwise` it may not be
+ * absent.
+ */
 export function int(otherwise?: number): RecordField<number> {
   return scalar(
     Type.Integer(),
@@ -279,7 +289,10 @@ export function natural(otherwise?: number): RecordField<number> {
   }
 }
 
-/** A number that always prints with a fraction or an exponent. Without `otherwise` it may not be absent. */
+/**
+ * A number that always prints with a fraction or an exponent. Without `otherwise` it may not be
+ * absent.
+ */
 export function float(otherwise?: number): RecordField<number> {
   return scalar(Type.Number(), (value) => readNumber(value, otherwise), floatText)
 }
@@ -305,7 +318,9 @@ export function bool(otherwise?: boolean): RecordField<boolean> {
   )
 }
 
-/** One of some words. Without `otherwise` it may not be absent; an unknown word is always refused. */
+/**
+ * One of some words. Without `otherwise` it may not be absent; an unknown word is always refused.
+ */
 export function oneOf<const T extends string>(words: readonly T[], otherwise?: T): RecordField<T> {
   return scalar(
     Type.Union(words.map((word) => Type.Literal(word))),
@@ -326,14 +341,20 @@ export function literal<const T extends string>(word: T): RecordField<T> {
   return oneOf([word])
 }
 
-/** An array of strings in their order. Anything but an array reads as empty; elements that are no strings are left out. */
+/**
+ * An array of strings in their order. Anything but an array reads as empty; elements that are no
+ * strings are left out.
+ */
 export const texts: RecordField<readonly string[]> = scalar(
   Type.Array(Type.String()),
   (value) => (Array.isArray(value) ? value.filter((element) => typeof element === 'string') : []),
   encodeJson,
 )
 
-/** A set of strings: a list or a single scalar; empty members are left out; printed in code point order. */
+/**
+ * A set of strings: a list or a single scalar; empty members are left out; printed in code point
+ * order.
+ */
 export const textSet: RecordField<readonly string[]> = scalar(
   Type.Array(Type.String()),
   (value) => {
@@ -361,7 +382,10 @@ export const rawObject: RecordField<RawJson> = {
   read: (value, reading, at) => new RawJson(isObject(value) ? valueText(reading.text, at) : '{}'),
 }
 
-/** The same in records that outlive their frame: the text is a copy, since a slice would keep the whole frame in memory. */
+/**
+ * The same in records that outlive their frame: the text is a copy, since a slice would keep the
+ * whole frame in memory.
+ */
 export const keptObject: RecordField<RawJson> = {
   ...rawObject,
   read: (value, reading, at) =>
@@ -379,8 +403,9 @@ export const rawArray: RecordField<RawJson> = {
 export type Scalar = string | number | boolean | RawJson
 
 /**
- * An object of scalars: null members are left out, arrays and objects become their JSON text. Numbers keep their lexemes. Catalogs keep these for as
- * long as a node lives, so what is cut out of the frame is copied.
+ * An object of scalars: null members are left out, arrays and objects become their JSON text.
+ * Numbers keep their lexemes. Catalogs keep these for as long as a node lives, so what is cut out
+ * of the frame is copied.
  */
 export const scalars: RecordField<Readonly<Record<string, Scalar>>> = {
   schema: Type.Record(Type.String(), Type.Union([Type.String(), Type.Number(), Type.Boolean()])),
@@ -443,7 +468,10 @@ function kindOf(value: unknown): string {
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`
 }
 
-/** The same error, reported from one level further out. Anything but a {@link FrameError} is a bug, and is thrown on. */
+/**
+ * The same error, reported from one level further out. Anything but a {@link FrameError} is a bug,
+ * and is thrown on.
+ */
 function locate(error: unknown, member: string | number): FrameError {
   if (!(error instanceof FrameError)) throw error
   return error.within(member)
@@ -461,12 +489,18 @@ function sortedSet(values: readonly string[]): string[] {
   return [...new Set(values)].sort(compareCodePoints)
 }
 
-/** Reads a frame that is a record itself. @throws FrameError */
+/**
+ * Reads a frame that is a record itself.
+ * @throws FrameError
+ */
 export function readFrame<T>(record: Field<T>, frame: unknown, text: string, now: number): T {
   return record.read(frame, { text, now, dropped: [] }, 0)
 }
 
-/** Reads the member `name` of a parsed frame. @throws FrameError */
+/**
+ * Reads the member `name` of a parsed frame.
+ * @throws FrameError
+ */
 export function readMember<T>(field: Field<T>, frame: object, name: string, reading: Reading): T {
   try {
     const value = field.read(

@@ -1,4 +1,7 @@
-/** Finds values in a JSON text without parsing it. All positions are string indexes, and `JSON.parse` has accepted the text before. */
+/**
+ * Finds values in a JSON text without parsing it. All positions are string indexes, and
+ * `JSON.parse` has accepted the text before.
+ */
 
 const QUOTE = 34
 const BACKSLASH = 92
@@ -20,7 +23,10 @@ export function skipSpace(text: string, at: number): number {
   return i
 }
 
-/** Index after the string that starts at `at`. @param unended what to answer for a string without an end; default: it throws */
+/**
+ * Index after the string that starts at `at`.
+ * @param unended what to answer for a string without an end; default: it throws
+ */
 export function skipString(text: string, at: number, unended?: number): number {
   let end = text.indexOf('"', at + 1)
   while (text.charCodeAt(end - 1) === BACKSLASH) {
@@ -62,7 +68,8 @@ export function skipValue(text: string, at: number): number {
 }
 
 /**
- * The scan began at a position without such a value, or the text is not JSON. That is a mistake of the caller, and must not end in an endless loop.
+ * The scan began at a position without such a value, or the text is not JSON. That is a mistake of
+ * the caller, and must not end in an endless loop.
  */
 class ScanError extends Error {
   override readonly name = 'ScanError'
@@ -83,7 +90,10 @@ export function valueText(text: string, at: number): string {
   return text.slice(at, skipValue(text, at))
 }
 
-/** Calls `visit` with each member of the object at `at`: key, and the span of its value. Returns the index after the object. */
+/**
+ * Calls `visit` with each member of the object at `at`: key, and the span of its value. Returns the
+ * index after the object.
+ */
 export function scanObject(
   text: string,
   at: number,
@@ -106,7 +116,10 @@ export function scanObject(
   return i + 1
 }
 
-/** Where the members of the object at `at` start; of a repeated key the last, which is the one that counts. */
+/**
+ * Where the members of the object at `at` start; of a repeated key the last, which is the one that
+ * counts.
+ */
 export function memberStarts(text: string, at: number): Map<string, number> {
   const starts = new Map<string, number>()
   scanObject(text, at, (key, start) => {
@@ -115,7 +128,10 @@ export function memberStarts(text: string, at: number): Map<string, number> {
   return starts
 }
 
-/** Calls `visit` with the span of each element of the array at `at`. Returns the index after the array. */
+/**
+ * Calls `visit` with the span of each element of the array at `at`. Returns the index after the
+ * array.
+ */
 export function scanArray(
   text: string,
   at: number,
@@ -131,7 +147,10 @@ export function scanArray(
   return i + 1
 }
 
-/** Text of the value that `path` leads to through objects; undefined when a step is missing or not an object. */
+/**
+ * Text of the value that `path` leads to through objects; undefined when a step is missing or not
+ * an object.
+ */
 export function sliceAt(text: string, path: readonly string[]): string | undefined {
   let slice = text
   for (const step of path) {

@@ -16,7 +16,10 @@ import {
 } from './json.ts'
 import { replaceStrings, scanArray, scanObject, sliceAt, valueText } from './json-scan.ts'
 
-/** Strings that scanners stumble over: quotes, backslashes, brackets, numbers with fractions, keys of prototypes. */
+/**
+ * Strings that scanners stumble over: quotes, backslashes, brackets, numbers with fractions, keys
+ * of prototypes.
+ */
 const awkward = fc.oneof(
   fc.string({ unit: 'grapheme' }),
   fc.constantFrom(

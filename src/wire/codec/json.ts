@@ -1,9 +1,10 @@
 /**
  * JSON as the fabric uses it: compact, UTF-8, and lossless for values that are only passed on.
  *
- * JavaScript's own round trip changes documents: `1.0` becomes `1`, integers beyond 2^53 lose digits, integer-like keys are re-ordered. So
- * arguments, results and payloads that a node echoes or relays are kept as {@link RawJson}, a slice of the text they arrived in. Only code that
- * needs the value parses it.
+ * JavaScript's own round trip changes documents: `1.0` becomes `1`, integers beyond 2^53 lose
+ * digits, integer-like keys are re-ordered. So arguments, results and payloads that a node echoes
+ * or relays are kept as {@link RawJson}, a slice of the text they arrived in. Only code that needs
+ * the value parses it.
  */
 import { MpregError } from '../errors.ts'
 import { scanObject, skipSpace, skipString, skipValue } from './json-scan.ts'
@@ -32,30 +33,41 @@ export type JsonValue =
 /** Deepest nesting this node emits: the limit of the strictest encoder of the fabric. */
 export const JSON_DEPTH_MAX = 253
 
-/** A value without a JSON form. Its message becomes the last line of an RPC error's details, hence the class name there. */
+/**
+ * A value without a JSON form. Its message becomes the last line of an RPC error's details, hence
+ * the class name there.
+ */
 export class EncodingError extends MpregError {
   override readonly name = 'TypeError'
   readonly code = 'not_serializable'
 }
 
 /**
- * Most nested values in one encoding. An object that contains another one twice, forty levels deep, takes a few lines of code and has 2^40 values.
+ * Most nested values in one encoding. An object that contains another one twice, forty levels deep,
+ * takes a few lines of code and has 2^40 values.
  */
 const DEEP_VALUES_MAX = 1_000_000
 /** Values are counted from this depth on: ordinary ones never reach it. */
 const DEEP = 16
-/** More elements than any message has, in a list that may have been made by one assignment to `length`. */
+/**
+ * More elements than any message has, in a list that may have been made by one assignment to
+ * `length`.
+ */
 const ELEMENTS_MAX = 50_000_000
 
 /**
- * Searching a text for characters to escape is four times as fast as `JSON.stringify`, so longer texts without any are only put in quotes. A value
- * is printed member by member if its members have more characters than this on average.
+ * Searching a text for characters to escape is four times as fast as `JSON.stringify`, so longer
+ * texts without any are only put in quotes. A value is printed member by member if its members have
+ * more characters than this on average.
  */
 const LONG_TEXT_CHARACTERS = 500
 
 /** An encoding has met a {@link RawJson}. */
 let rawSeen = false
-/** Characters of the texts that {@link isPlain} has met, less {@link LONG_TEXT_CHARACTERS} for each member. */
+/**
+ * Characters of the texts that {@link isPlain} has met, less {@link LONG_TEXT_CHARACTERS} for each
+ * member.
+ */
 let textSurplus = 0
 let deepSeen = 0
 
@@ -67,26 +79,36 @@ export class RawJson {
     this.text = text
   }
 
-  /** The value as ordinary JavaScript; integers beyond 2^53 become `bigint`, so that no digit is lost. */
+  /**
+   * The value as ordinary JavaScript; integers beyond 2^53 become `bigint`, so that no digit is
+   * lost.
+   */
   parse(): unknown {
     return parseJson(this.text)
   }
 
-  /** Reached only when nested inside a value given to `JSON.stringify`; {@link encodeJson} then starts again with the slow way. */
+  /**
+   * Reached only when nested inside a value given to `JSON.stringify`; {@link encodeJson} then
+   * starts again with the slow way.
+   */
   toJSON(): null {
     rawSeen = true
     return null
   }
 }
 
-/** A float that must keep its fraction on the wire: `float(1)` is sent as `1.0`, where a plain `1` is sent as `1`. */
+/**
+ * A float that must keep its fraction on the wire: `float(1)` is sent as `1.0`, where a plain `1`
+ * is sent as `1`.
+ */
 export function float(value: number): RawJson {
   return new RawJson(floatText(value))
 }
 
 /**
- * Text of a float as the reference implementation prints it: shortest round-trip digits, always with a fraction or an exponent, plain notation for
- * 1e-5 <= |x| < 1e16. `null` for NaN and infinities.
+ * Text of a float as the reference implementation prints it: shortest round-trip digits, always
+ * with a fraction or an exponent, plain notation for 1e-5 <= |x| < 1e16. `null` for NaN and
+ * infinities.
  */
 export function floatText(value: number): string {
   if (!Number.isFinite(value)) return 'null'
@@ -97,16 +119,21 @@ export function floatText(value: number): string {
   return text.includes('.') ? text : `${text}.0`
 }
 
-/** Whether `JSON.stringify` prints a number as {@link floatText} does. Nearly all times have a fraction, so for them it does. */
+/**
+ * Whether `JSON.stringify` prints a number as {@link floatText} does. Nearly all times have a
+ * fraction, so for them it does.
+ */
 export function isPrintedAsFloat(value: number): boolean {
   const magnitude = Math.abs(value)
   return magnitude < 1e16 && magnitude >= 1e-5 && !Number.isInteger(value)
 }
 
 /**
- * JSON text of a result or payload. Sets become arrays, maps objects, dates ISO strings, `bigint` integers of up to 64 bits, NaN and
- * infinities `null`, `undefined` at the top `null`, lone surrogates U+FFFD.
- * @throws EncodingError for functions, symbols, cycles, wider integers, and nesting beyond {@link JSON_DEPTH_MAX}.
+ * JSON text of a result or payload. Sets become arrays, maps objects, dates ISO strings, `bigint`
+ * integers of up to 64 bits, NaN and infinities `null`, `undefined` at the top `null`, lone
+ * surrogates U+FFFD.
+ * @throws EncodingError for functions, symbols, cycles, wider integers, and nesting beyond
+ *   {@link JSON_DEPTH_MAX}.
  */
 export function encodeJson(value: unknown): string {
   switch (typeof value) {
@@ -130,15 +157,17 @@ export function encodeJson(value: unknown): string {
 }
 
 /**
- * JSON text of an object whose members are values of their own: each may nest as deep as {@link encodeJson} allows. Most are printed in one
- * pass. A text that is joined from pieces would be copied once more when it is first read.
+ * JSON text of an object whose members are values of their own: each may nest as deep as
+ * {@link encodeJson} allows. Most are printed in one pass. A text that is joined from pieces would
+ * be copied once more when it is first read.
  */
 export function encodeMembers(members: Readonly<Record<string, unknown>>): string {
   return encodeAt(members, -1)
 }
 
 /**
- * Encodes a value of a program that may share its frame with others: one invalid {@link RawJson} would make all of them unreadable.
+ * Encodes a value of a program that may share its frame with others: one invalid {@link RawJson}
+ * would make all of them unreadable.
  * @param encode a function of this file, or one that ends with a call of it
  * @throws EncodingError
  */
@@ -203,7 +232,10 @@ export function listText(values: readonly string[]): string {
   return `${out}]`
 }
 
-/** True when `JSON.stringify` alone prints the value correctly (its output is searched for lone surrogates). */
+/**
+ * True when `JSON.stringify` alone prints the value correctly (its output is searched for lone
+ * surrogates).
+ */
 function isPlain(value: object, depth: number): boolean {
   if (depth > DEEP) {
     if (depth > JSON_DEPTH_MAX) return false
@@ -239,7 +271,9 @@ function isPlainMember(member: unknown, depth: number): boolean {
   }
 }
 
-/** Prints member by member. For a value that {@link isPlain}, the text is that of `JSON.stringify`. */
+/**
+ * Prints member by member. For a value that {@link isPlain}, the text is that of `JSON.stringify`.
+ */
 function encodeCarefully(value: unknown, depth: number): string {
   switch (typeof value) {
     case 'bigint':
@@ -304,8 +338,8 @@ function encodeObject(value: object, depth: number): string {
 }
 
 /**
- * Parses JSON for a consumer of the value: ordinary JavaScript, except that an integer beyond 2^53 becomes a `bigint`. One beyond 64
- * bits is a float everywhere on the wire, so it stays a number.
+ * Parses JSON for a consumer of the value: ordinary JavaScript, except that an integer beyond 2^53
+ * becomes a `bigint`. One beyond 64 bits is a float everywhere on the wire, so it stays a number.
  * @throws SyntaxError
  */
 export function parseJson(text: string): unknown {
@@ -324,12 +358,16 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * A key written with an escape. V8 (seen in 13.6) confuses such a key with one of an earlier object of the same shape, if that one reads like its
- * spelling: after `{"a":1,"\\":1}` it reads `{"a":1,"\n":2}` as another object with a backslash for a key. Keys without escapes are safe.
+ * A key written with an escape. V8 (seen in 13.6) confuses such a key with one of an earlier object
+ * of the same shape, if that one reads like its spelling: after `{"a":1,"\\":1}` it reads
+ * `{"a":1,"\n":2}` as another object with a backslash for a key. Keys without escapes are safe.
  */
 const ESCAPED_KEY = /\\.[^"\\]*"\s*:/s
 
-/** Parses member by member, so that each key is parsed as a string of its own. `text` is valid JSON; every character is read once. */
+/**
+ * Parses member by member, so that each key is parsed as a string of its own. `text` is valid JSON;
+ * every character is read once.
+ */
 function parseMembers(text: string): unknown {
   let at = 0
 
@@ -386,7 +424,10 @@ const INTEGER = /^-?\d+$/
 /** Every integer beyond 2^53 has at least this many digits. */
 const LONG_DIGITS = 16
 
-/** Whether that many digits stand in a row. Such a row contains a multiple of its length, so one character in sixteen is tested. */
+/**
+ * Whether that many digits stand in a row. Such a row contains a multiple of its length, so one
+ * character in sixteen is tested.
+ */
 function hasLongInteger(text: string): boolean {
   for (let i = LONG_DIGITS - 1; i < text.length; i += LONG_DIGITS) {
     if (!isDigit(text.charCodeAt(i))) continue
@@ -404,16 +445,17 @@ function isDigit(code: number): boolean {
 }
 
 /**
- * Where a number may have an int/float distinction, too many digits or a sign of zero that a round trip loses, or a key an array index or an escape.
+ * Where a number may have an int/float distinction, too many digits or a sign of zero that a round
+ * trip loses, or a key an array index or an escape.
  */
 const SUSPECT =
   /\\.[^"\\]*"\s*:|(?:^|[:,[\s])-?(?:\d{16}|\d+[.eE])|(?:^|[:,[\s])-0|"(?:0|[1-9]\d{0,9})"\s*:/s
 const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 
 /**
- * False when a parsed value can not have come from a lossy text, whatever that was: it holds no number, no key like an array index
- * and none with a backslash.
- * Looking at a few values is much cheaper than {@link isLossy} on the frame they came in.
+ * False when a parsed value can not have come from a lossy text, whatever that was: it holds no
+ * number, no key like an array index and none with a backslash. Looking at a few values is much
+ * cheaper than {@link isLossy} on the frame they came in.
  */
 export function mayBeLossy(value: unknown, depth = 0): boolean {
   if (typeof value === 'number') return true
@@ -433,8 +475,9 @@ export function mayBeLossy(value: unknown, depth = 0): boolean {
 }
 
 /**
- * True unless `JSON.stringify(JSON.parse(text))` certainly equals `text` in meaning. A first test costs well under a microsecond on a usual frame;
- * only a suspicious text goes through the exact scan. `text` must be valid JSON.
+ * True unless `JSON.stringify(JSON.parse(text))` certainly equals `text` in meaning. A first test
+ * costs well under a microsecond on a usual frame; only a suspicious text goes through the exact
+ * scan. `text` must be valid JSON.
  */
 export function isLossy(text: string): boolean {
   return SUSPECT.test(text) && hasLossyLexeme(text)
@@ -464,7 +507,10 @@ function isUnsafeKey(text: string, start: number, end: number): boolean {
   return key.includes('\\') || /^(?:0|[1-9]\d{0,9})$/.test(key)
 }
 
-/** An object with some members set, given as JSON text, or left out where that is undefined. All others stay as they came. */
+/**
+ * An object with some members set, given as JSON text, or left out where that is undefined. All
+ * others stay as they came.
+ */
 export function withMembers(
   { text }: RawJson,
   changes: Readonly<Record<string, string | undefined>>,

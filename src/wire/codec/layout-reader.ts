@@ -1,6 +1,6 @@
 /**
- * Reads a text of an expected layout. After the first difference it reads nothing more and reports that at the end, so a reader of frames need
- * not check after each member.
+ * Reads a text of an expected layout. After the first difference it reads nothing more and reports
+ * that at the end, so a reader of frames need not check after each member.
  */
 import { skipJson } from '../fabric/fabric.ts'
 import { RawJson } from './json.ts'
@@ -26,7 +26,10 @@ export class LayoutReader {
     return true
   }
 
-  /** As {@link passes}, and faster for a long text. @param pattern sticky */
+  /**
+   * As {@link passes}, and faster for a long text.
+   * @param pattern sticky
+   */
   matches(pattern: RegExp): boolean {
     pattern.lastIndex = this.at
     if (!pattern.test(this.source)) return false
@@ -38,7 +41,10 @@ export class LayoutReader {
     if (!this.passes(expected)) this.fail()
   }
 
-  /** Reads the rest of a string whose opening quote was passed; it must not be empty, and must have no escapes. */
+  /**
+   * Reads the rest of a string whose opening quote was passed; it must not be empty, and must have
+   * no escapes.
+   */
   text(): string {
     const { source } = this
     const start = this.at

@@ -1,13 +1,16 @@
 /**
- * Payloads of the `fabric-message` envelope, distinguished by `kind`. Each system reads and writes its own. A node that only forwards reads none: the
- * envelope carries the payload as text.
+ * Payloads of the `fabric-message` envelope, distinguished by `kind`. Each system reads and writes
+ * its own. A node that only forwards reads none: the envelope carries the payload as text.
  */
 import { errorLine, FrameError } from '../errors.ts'
 import type { RecordField, RecordOf } from './fields.ts'
 import { RawJson } from './json.ts'
 
 export interface PayloadCodec<P> {
-  /** What lies in a payload need not even be JSON. @param now Unix seconds: the default of every missing time stamp */
+  /**
+   * What lies in a payload need not even be JSON.
+   * @param now Unix seconds: the default of every missing time stamp
+   */
   decode(payload: RawJson, now: number): { readonly payload: P } | { readonly rejected: string }
   encode(payload: P): RawJson
 }

@@ -1,5 +1,6 @@
 /**
- * One declaration per frame: static type, compiled validator, JSON Schema. Unknown extra fields are allowed everywhere, as on the wire.
+ * One declaration per frame: static type, compiled validator, JSON Schema. Unknown extra fields are
+ * allowed everywhere, as on the wire.
  */
 import { type Static, type TSchema, Type } from 'typebox'
 import { Compile } from 'typebox/compile'
@@ -9,7 +10,10 @@ export interface FrameSchema<T> {
   /** The JSON Schema of the frame. */
   readonly schema: TSchema
   check(value: unknown): value is T
-  /** The same value, typed. @throws FrameError naming the first offending field. */
+  /**
+   * The same value, typed.
+   * @throws FrameError naming the first offending field.
+   */
   parse(value: unknown): T
 }
 
@@ -27,7 +31,10 @@ export function frameSchema<S extends TSchema>(schema: S): FrameSchema<Static<S>
   }
 }
 
-/** How many elements of a list are searched for a mistake. Finding it takes a hundred times as long as knowing that there is one. */
+/**
+ * How many elements of a list are searched for a mistake. Finding it takes a hundred times as long
+ * as knowing that there is one.
+ */
 const ELEMENTS_MAX = 1000
 
 /** The parts of a value that the schema describes, with its lists cut. */
@@ -85,7 +92,8 @@ function complaint(errors: readonly SchemaError[]): FrameError {
       `must be ${[...new Set(inside.map(wanted))].join(' or ')}`,
     )
   }
-  // The branches of the union differ by a word: report the faults of the branch with that word, or the word itself.
+  // The branches of the union differ by a word: report the faults of the branch with that word, or
+  // the word itself.
   const branchOf = (error: SchemaError) =>
     error.schemaPath.slice(union.schemaPath.length).split('/')[2]
   const tags = inside.filter((error) => error.keyword === 'const')
@@ -146,7 +154,9 @@ export const Nullable = <S extends TSchema>(schema: S) => Type.Union([schema, Ty
 export const Maybe = <S extends TSchema>(schema: S) => Type.Optional(Nullable(schema))
 /** A JSON object with free members; cheaper than a record type, which would visit every key. */
 export const FreeObject = Type.Object({})
-/** A name or an id. They are compared, shown, and kept in many places; real ones are far shorter. */
+/**
+ * A name or an id. They are compared, shown, and kept in many places; real ones are far shorter.
+ */
 export const Name = Type.String({ maxLength: 1024 })
 /** The answer repeats it, so it must leave room for the rest. */
 export const CorrelationId = Type.String({ maxLength: 1024 })

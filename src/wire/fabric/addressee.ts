@@ -1,6 +1,7 @@
 /**
- * The node that a message between nodes is for. Its metadata name it. Nodes of the Python implementation skip these, and name the node in the payloads of
- * caches and Raft groups; what they send about queues is for any node of a cluster.
+ * The node that a message between nodes is for. Its metadata name it. Nodes of the Python
+ * implementation skip these, and name the node in the payloads of caches and Raft groups; what they
+ * send about queues is for any node of a cluster.
  */
 
 import { quoted, RawJson, withMembers } from '../codec/json.ts'
@@ -15,7 +16,10 @@ import {
 export const RAFT_TOPICS = 'mpreg.fabric.raft.'
 const TARGET = '"target_node"'
 
-/** Undefined: any node of its cluster. @param scan of the text the message came as */
+/**
+ * Undefined: any node of its cluster.
+ * @param scan of the text the message came as
+ */
 export function addresseeOf(
   message: FabricMessage,
   scan: PayloadScan | undefined,
@@ -52,7 +56,10 @@ export function isAddressedInPayload({
   return message_type === 'cache' || (message_type === 'control' && topic.startsWith(RAFT_TOPICS))
 }
 
-/** Metadata that name a node. @param more further members, each with a comma before it */
+/**
+ * Metadata that name a node.
+ * @param more further members, each with a comma before it
+ */
 export function metadataNaming(node: string, more = ''): RawJson {
   return new RawJson(`{${TARGET}:${quoted(node)}${more}}`)
 }

@@ -1,8 +1,9 @@
 /**
  * Entries of the routing catalog, and the deltas that spread them.
  *
- * There are seven tables; each entry has an owner, a scope, tags and a lifetime. Reading normalises scopes, versions and sets. An invalid entry is
- * left out and reported; the rest of its delta counts.
+ * There are seven tables; each entry has an owner, a scope, tags and a lifetime. Reading normalises
+ * scopes, versions and sets. An invalid entry is left out and reported; the rest of its delta
+ * counts.
  */
 import { formatVersion, InvalidVersionError, parseVersion } from '../../base/index.ts'
 import { compareCodePoints } from '../codec/canonical.ts'

@@ -1,8 +1,9 @@
 /**
  * The `fabric-message` envelope: one format for every subsystem that sends between nodes.
  *
- * `payload` and `headers.metadata` stay the text they arrived in, so that a hop which only forwards neither parses nor prints them: {@link
- * scanFabricFrame} reads a frame's text once, and {@link spliceFabricFrame} puts other headers into it.
+ * `payload` and `headers.metadata` stay the text they arrived in, so that a hop which only forwards
+ * neither parses nor prints them: {@link scanFabricFrame} reads a frame's text once, and
+ * {@link spliceFabricFrame} puts other headers into it.
  */
 
 import { floatText, listText, quoted, quotedOrNull, RawJson } from '../codec/json.ts'
@@ -138,11 +139,12 @@ export interface FabricScan extends PayloadScan {
 export type FabricScanResult = { readonly scan: FabricScan } | { readonly rejected: string }
 
 /**
- * Reads the text of a frame without parsing its payload: each character is read once, and strings are skipped in one step. The payload's members need
- * not even be JSON: that shows when they are read.
+ * Reads the text of a frame without parsing its payload: each character is read once, and strings
+ * are skipped in one step. The payload's members need not even be JSON: that shows when they are
+ * read.
  *
- * Lenient as the protocol demands: unknown `message_type`, `delivery` or `priority` take their defaults; only without `message_id`, `topic` or
- * `headers.correlation_id` the frame is invalid.
+ * Lenient as the protocol demands: unknown `message_type`, `delivery` or `priority` take their
+ * defaults; only without `message_id`, `topic` or `headers.correlation_id` the frame is invalid.
  * @param now Unix seconds, used when the message carries no timestamp
  */
 export function scanFabricFrame(text: string, now: number): FabricScanResult {
@@ -231,7 +233,9 @@ export function scannedText(scan: PayloadScan, name: string): string | null {
   return lexeme.includes('\\') ? (JSON.parse(lexeme) as string) : lexeme.slice(1, -1)
 }
 
-/** The payload with other values, given as JSON text, for some of its members; all other bytes stay. */
+/**
+ * The payload with other values, given as JSON text, for some of its members; all other bytes stay.
+ */
 export function splicePayload(scan: PayloadScan, changes: ReadonlyMap<string, string>): RawJson {
   const { text, span, members } = scan
   const edits: { readonly start: number; readonly end: number; readonly put: string }[] = []
@@ -308,8 +312,9 @@ function walkMembers(text: string, at: number, into: Map<string, Span>): number 
 }
 
 /**
- * Calls `visit` with each member of the object at `at`: its key, and the position of its value; it returns the index after the value. Unlike the
- * scans of parsed text, this one also handles invalid JSON.
+ * Calls `visit` with each member of the object at `at`: its key, and the position of its value; it
+ * returns the index after the value. Unlike the scans of parsed text, this one also handles invalid
+ * JSON.
  * @returns the index after the object
  */
 function walkObject(
@@ -340,8 +345,9 @@ function walkObject(
 }
 
 /**
- * Index after the value at `at`. A payload may be large and is skipped here, so each character is read once, and only brackets and quotes matter:
- * brackets differ only in opening and closing (`|` 32 makes one of each pair).
+ * Index after the value at `at`. A payload may be large and is skipped here, so each character is
+ * read once, and only brackets and quotes matter: brackets differ only in opening and closing (`|`
+ * 32 makes one of each pair).
  */
 export function skipJson(text: string, at: number): number {
   const first = text.charCodeAt(at)
@@ -353,7 +359,8 @@ export function skipJson(text: string, at: number): number {
   const far = Math.min(text.length, at + NEAR_CHARACTERS)
   let depth = 0
   let i = at
-  // Numbers, not named constants: a name would be looked up for each character. 34 ", 92 \\, 91 [, 123 {, 125 }.
+  // Numbers, not named constants: a name would be looked up for each character. 34 ", 92 \\, 91 [,
+  // 123 {, 125 }.
   while (i < far) {
     let c = text.charCodeAt(i++)
     if (c === 34) i = stringEnd(text, i)
@@ -382,15 +389,18 @@ function stringEnd(text: string, from: number): number {
 /** How many characters of a value are read in place. */
 const NEAR_CHARACTERS = 1024
 /**
- * The rest of a longer value is copied in pieces of this many characters into a buffer, where reading one costs less than in a string; the buffer
- * fits into the first-level cache.
+ * The rest of a longer value is copied in pieces of this many characters into a buffer, where
+ * reading one costs less than in a string; the buffer fits into the first-level cache.
  */
 const PIECE_CHARACTERS = 8 * 1024
 /** A character takes up to three bytes of UTF-8. */
 const piece = new Uint8Array(3 * PIECE_CHARACTERS)
 const encoder = new TextEncoder()
 
-/** Puts the codes of the next characters into `piece`, one to a character, 0 for those beyond ASCII. @returns how many */
+/**
+ * Puts the codes of the next characters into `piece`, one to a character, 0 for those beyond ASCII.
+ * @returns how many
+ */
 function takePiece(text: string, start: number): number {
   const part = text.slice(start, start + PIECE_CHARACTERS)
   const { written } = encoder.encodeInto(part, piece)
@@ -422,7 +432,10 @@ function skipFar(text: string, from: number, open: number): number {
   throw new SyntaxError('a bracket is missing')
 }
 
-/** The same as {@link stringEnd} by positions in `piece`, which begins at `start`. It is beyond the piece if the string is. */
+/**
+ * The same as {@link stringEnd} by positions in `piece`, which begins at `start`. It is beyond the
+ * piece if the string is.
+ */
 function pieceStringEnd(text: string, start: number, at: number, end: number): number {
   let i = at
   while (i < end) {

@@ -1,8 +1,9 @@
 /**
  * The `fabric-gossip` envelope and its payloads: one typed message per `message_type`.
  *
- * A message is read completely before it is believed or passed on; an invalid one is rejected with the reason. Nodes of other implementations close
- * the connection over members they do not know, so a message that is passed on is printed anew from its known members.
+ * A message is read completely before it is believed or passed on; an invalid one is rejected with
+ * the reason. Nodes of other implementations close the connection over members they do not know, so
+ * a message that is passed on is printed anew from its known members.
  */
 
 import * as t from '../codec/fields.ts'
@@ -115,7 +116,10 @@ function messageRecord<T extends GossipType>(type: T) {
     ttl: t.int(GOSSIP_TTL_DEFAULT),
     hop_count: t.int(0),
     max_hops: t.int(GOSSIP_HOPS_MAX_DEFAULT),
-    /** First 8 hex digits of the MD5 of {@link gossipDigestText}, made by the creator; empty when it sent none. */
+    /**
+     * First 8 hex digits of the MD5 of {@link gossipDigestText}, made by the creator; empty when it
+     * sent none.
+     */
     digest: t.text(''),
     checksum,
     created_at: t.time(),

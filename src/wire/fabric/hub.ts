@@ -1,10 +1,12 @@
 /**
- * `fabric-hub`: what a hub says to the nodes that use it, besides what all nodes say to each other. It is sent only to nodes that announced `leaf/1`.
+ * `fabric-hub`: what a hub says to the nodes that use it, besides what all nodes say to each other.
+ * It is sent only to nodes that announced `leaf/1`.
  *
  *     {"role":"fabric-hub","payload":{"kind":"unwanted","topic":"sensors.hall.17"}}
  *     {"role":"fabric-hub","payload":{"kind":"linked","hubs":["ws://10.0.0.2:7400"]}}
  *
- * `unwanted`: nobody outside the node's cluster subscribes to the topic right now. `linked`: the other hubs that this one has a link to.
+ * `unwanted`: nobody outside the node's cluster subscribes to the topic right now. `linked`: the
+ * other hubs that this one has a link to.
  */
 import { encodeJson } from '../codec/json.ts'
 import { OutboundFrame } from '../codec/outbound.ts'

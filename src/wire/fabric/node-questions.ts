@@ -1,4 +1,7 @@
-/** Functions by which nodes ask each other about themselves. People have the management API, which has roles of its own. */
+/**
+ * Functions by which nodes ask each other about themselves. People have the management API, which
+ * has roles of its own.
+ */
 
 export const REPORT_FUNCTION = 'node_report'
 export const PROBLEMS_FUNCTION = 'node_problems'

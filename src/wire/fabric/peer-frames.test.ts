@@ -1,4 +1,7 @@
-/** Frames recorded between nodes of the Python implementation: each is read, written again, and must be the same bytes. */
+/**
+ * Frames recorded between nodes of the Python implementation: each is read, written again, and must
+ * be the same bytes.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { rpcResponseFrame } from '../../../test/support/answer-frames.ts'
@@ -91,7 +94,8 @@ describe('recorded frames of peers', () => {
 
   it.each(named(/^(goodbye|status)$/))('%s survives reading and writing', (_name, text) => {
     const { u, server } = serverFrame.parse(JSON.parse(text))
-    // Metrics are made by their node and read by its peer, never passed on: nothing says which of their zeros are floats but their text.
+    // Metrics are made by their node and read by its peer, never passed on: nothing says which of
+    // their zeros are floats but their text.
     const metrics = sliceAt(text, ['server', 'metrics'])
     expect(
       encodeServerFrame(

@@ -1,6 +1,6 @@
 /**
- * `fabric-tokens`: which signed tokens were revoked. Nodes that are linked send each other all they know of, and each further one at once. It is sent
- * only to nodes that announced `tokens/1`.
+ * `fabric-tokens`: which signed tokens were revoked. Nodes that are linked send each other all they
+ * know of, and each further one at once. It is sent only to nodes that announced `tokens/1`.
  *
  *     {"role":"fabric-tokens","payload":{"revoked":[{"id":"01J…","name":"anna","by":"eve","at":1800000000,"expires_at":1802592000}]}}
  */

@@ -1,7 +1,9 @@
 /**
- * The messages between nodes about routes: path-vector announcements and withdrawals, link-state updates, and the keys that verify them.
+ * The messages between nodes about routes: path-vector announcements and withdrawals, link-state
+ * updates, and the keys that verify them.
  *
- * Reading is tolerant (numbers may be spelled as strings, fractions of integers are cut off, bad hex counts as none); writing is exact.
+ * Reading is tolerant (numbers may be spelled as strings, fractions of integers are cut off, bad
+ * hex counts as none); writing is exact.
  */
 import { canonicalFloat, canonicalJson, compareCodePoints } from '../codec/canonical.ts'
 import * as t from '../codec/fields.ts'
@@ -142,7 +144,10 @@ export const routeKeyAnnouncement = t.record({
 })
 export type RouteKeyAnnouncement = t.RecordOf<typeof routeKeyAnnouncement>
 
-/** The text that the advertiser's signature of an announcement covers: ASCII. @throws TypeError for numbers that are not finite */
+/**
+ * The text that the advertiser's signature of an announcement covers: ASCII.
+ * @throws TypeError for numbers that are not finite
+ */
 export function announcementSigningText(route: RouteAnnouncement): string {
   const { metrics } = route
   return canonicalJson({

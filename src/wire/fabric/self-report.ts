@@ -1,8 +1,10 @@
 /**
  * What a node reports of itself with its beat: its vitals, and its problems while it has some.
  *
- * In a large fabric hundreds of beats arrive in a second, since each comes by several ways. So the vitals are one short text, which nodes keep and pass on
- * unread: two characters for each number, to three digits. A node with problems sends an array: this text, then a short array for each of them.
+ * In a large fabric hundreds of beats arrive in a second, since each comes by several ways. So the
+ * vitals are one short text, which nodes keep and pass on unread: two characters for each number,
+ * to three digits. A node with problems sends an array: this text, then a short array for each of
+ * them.
  *
  *     "Tg1SA1@pCLUd%7"
  *     ["Tg1SA1@pCLUd%7",["critical","event_loop_blocked","",1761000000]]
@@ -26,7 +28,10 @@ export type ReportedProblem = readonly [
 /** The start of a node is the epoch of its record. */
 export type ReportedVitals = Omit<Vitals, 'started_at'>
 
-/** In this order, each with its smallest value other than zero. The largest is a thousand million times that. */
+/**
+ * In this order, each with its smallest value other than zero. The largest is a thousand million
+ * times that.
+ */
 const UNITS = {
   calls_per_second: 0.01,
   failed_percent: 0.01,
@@ -102,7 +107,10 @@ const SUBJECT_CHARACTERS_MAX = 64
 /** Escaped, and with the note that it was cut. */
 const SUBJECT_TEXT_MAX = 420
 
-/** @param subject empty: the node itself. @param since Unix seconds */
+/**
+ * @param subject empty: the node itself.
+ * @param since Unix seconds
+ */
 export function reportedProblem(
   severity: ReportedProblem[0],
   code: string,

@@ -24,7 +24,10 @@ const Status = Type.Object({
   function_catalog: Type.Optional(Type.Array(FunctionCatalogEntry)),
   advertised_urls: Type.Optional(Type.Array(Type.String())),
   metrics: Type.Optional(FreeObject),
-  /** The sender's extensions of the common protocol: `name/version` each. Reference nodes neither send nor read it. */
+  /**
+   * The sender's extensions of the common protocol: `name/version` each. Reference nodes neither
+   * send nor read it.
+   */
   extensions: Type.Optional(Type.Array(Type.String())),
   /** URL of the sender's HTTP service. Reference nodes neither send nor read it. */
   monitoring_url: Type.Optional(Type.String()),
@@ -58,7 +61,10 @@ export const serverFrame = frameSchema(
   }),
 )
 
-/** The caller must mark floats inside `metrics`: `float(0)`. @throws EncodingError */
+/**
+ * The caller must mark floats inside `metrics`: `float(0)`.
+ * @throws EncodingError
+ */
 export function encodeServerFrame(u: string, body: StatusBody | GoodbyeBody): string {
   const timed = body.timestamp === undefined ? body : { ...body, timestamp: float(body.timestamp) }
   return `{"role":"server","server":${encodeJson(timed)},"u":${encodeJson(u)}}`

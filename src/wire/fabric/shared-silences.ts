@@ -1,8 +1,10 @@
 /**
- * `fabric-silences`: what is planned work, and until when. Nodes that are linked send each other all they know of, and each further one at once. It is
- * sent only to nodes that announced `silences/1`.
+ * `fabric-silences`: what is planned work, and until when. Nodes that are linked send each other
+ * all they know of, and each further one at once. It is sent only to nodes that announced
+ * `silences/1`.
  *
- *     {"role":"fabric-silences","payload":{"silences":[{"subject":"kind","id":"clock_skewed","by":"eve","reason":"new time server","at":1800000000,"until":1800003600}]}}
+ *     {"role":"fabric-silences","payload":{"silences":[{"subject":"kind","id":"clock_skewed",
+ *       "by":"eve","reason":"new time server","at":1800000000,"until":1800003600}]}}
  *
  * For each thing the latest counts. One that was ended before its time ends when it was made.
  */

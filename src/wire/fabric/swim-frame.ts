@@ -1,7 +1,9 @@
 /**
- * Frames of probes and their answers, read and written in one pass: they are most of the traffic of a node at rest.
+ * Frames of probes and their answers, read and written in one pass: they are most of the traffic of
+ * a node at rest.
  *
- * As for calls (fabric-call.ts), the text between the values is compared. A frame with another layout, or with news, is left to the general reader.
+ * As for calls (fabric-call.ts), the text between the values is compared. A frame with another
+ * layout, or with news, is left to the general reader.
  */
 import type { VectorClock } from '../../base/index.ts'
 import { clock, textSet } from '../codec/fields.ts'

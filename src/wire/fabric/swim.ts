@@ -1,12 +1,17 @@
 /**
- * The messages of failure detection (SWIM): probes, their answers, and the news about members that travel with both.
+ * The messages of failure detection (SWIM): probes, their answers, and the news about members that
+ * travel with both.
  *
- * The three messages are those of the protocol's `fabric-gossip` frames. Members the Python implementation does not know (`updates`, `nack`)
- * are written only when used, and are sent only to nodes that announce `swim/1`.
+ * The three messages are those of the protocol's `fabric-gossip` frames. Members the Python
+ * implementation does not know (`updates`, `nack`) are written only when used, and are sent only to
+ * nodes that announce `swim/1`.
  */
 import * as t from '../codec/fields.ts'
 
-/** `confirmed`: the member itself says that it lives, against a suspicion. `recovered`: it answered after having been suspected. */
+/**
+ * `confirmed`: the member itself says that it lives, against a suspicion. `recovered`: it answered
+ * after having been suspected.
+ */
 const MEMBERSHIP_EVENT_TYPES = [
   'node_joined',
   'node_left',
@@ -17,7 +22,10 @@ const MEMBERSHIP_EVENT_TYPES = [
 ] as const
 export type MembershipEventType = (typeof MEMBERSHIP_EVENT_TYPES)[number]
 
-/** One claim about one member. It is passed on unchanged: `source_node` is the first node that made it. */
+/**
+ * One claim about one member. It is passed on unchanged: `source_node` is the first node that made
+ * it.
+ */
 const membershipEvent = t.record({
   event_id: t.id,
   event_type: t.oneOf(MEMBERSHIP_EVENT_TYPES),
@@ -44,7 +52,10 @@ export const membershipProbe = t.record({
 })
 export type MembershipProbe = t.RecordOf<typeof membershipProbe>
 
-/** `source_node` answered; `target_node` had asked. With `nack`, a relay reports that it is alive, but the requested node did not answer it. */
+/**
+ * `source_node` answered; `target_node` had asked. With `nack`, a relay reports that it is alive,
+ * but the requested node did not answer it.
+ */
 export const membershipAck = t.record({
   probe_id: t.id,
   source_node: t.id,

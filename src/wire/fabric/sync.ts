@@ -1,10 +1,11 @@
 /**
  * `fabric-sync`: how nodes that announce `sync/1` keep their catalogs equal.
  *
- * Every such node owns one versioned record: its entries and the tombstones of those it removed, each with the version at which it last
- * changed. A record is named by its stamp (epoch, version, beat); the messages spread stamps (`have`), request what a stamp promises
- * (`want`), send it (`state`), and compare whole catalogs cheaply (`digest`, `buckets`, `items`). Stamps and versioned entries travel as
- * short arrays, since there are many of them.
+ * Every such node owns one versioned record: its entries and the tombstones of those it removed,
+ * each with the version at which it last changed. A record is named by its stamp (epoch, version,
+ * beat); the messages spread stamps (`have`), request what a stamp promises (`want`), send it
+ * (`state`), and compare whole catalogs cheaply (`digest`, `buckets`, `items`). Stamps and
+ * versioned entries travel as short arrays, since there are many of them.
  *
  *     {"role":"fabric-sync","payload":{"kind":"have","items":[["ws://a:1",1761000000000,4,19,250]]}}
  *
@@ -63,7 +64,10 @@ export type VersionedRemoval = {
 }[SyncKind]
 const SYNC_KINDS = Object.keys(tables) as readonly SyncKind[]
 
-/** An object that travels as an array, members by position. Only the last ones may be left out; older nodes skip those they do not know. */
+/**
+ * An object that travels as an array, members by position. Only the last ones may be left out;
+ * older nodes skip those they do not know.
+ */
 function tuple<F extends Readonly<Record<string, t.Field<unknown>>>>(
   fields: F,
 ): t.RecordField<TupleOf<F>> {
@@ -102,7 +106,10 @@ type TupleOf<F extends Readonly<Record<string, t.Field<unknown>>>> = t.RecordOf<
   ReturnType<typeof t.record<F>>
 >
 
-/** Receivers raise epochs, versions and beats, and store them with a few more bits: they must stay well below 2^53. */
+/**
+ * Receivers raise epochs, versions and beats, and store them with a few more bits: they must stay
+ * well below 2^53.
+ */
 const COUNTER_MAX = 2 ** 48
 
 function counter(otherwise?: number): t.RecordField<number> {
@@ -127,13 +134,16 @@ const stamp = tuple({
   report: selfReport,
 })
 /**
- * The state of a record that a node has. `epoch`: milliseconds since 1970 at the owner's start; `version` rises with each of its changes, `beat`
- * with each sign of life. `age_ms`: how long ago the owner gave that sign, summed over all nodes on the way. `report`: what it reported with it.
+ * The state of a record that a node has. `epoch`: milliseconds since 1970 at the owner's start;
+ * `version` rises with each of its changes, `beat` with each sign of life. `age_ms`: how long ago
+ * the owner gave that sign, summed over all nodes on the way. `report`: what it reported with it.
  */
 export type SyncStamp = t.RecordOf<typeof stamp>
 
 const wish = tuple({ node_id: t.id, epoch: counter(), since: counter() })
-/** A request for a record: changes after version `since` of `epoch`; `since` 0 asks for everything. */
+/**
+ * A request for a record: changes after version `since` of `epoch`; `since` 0 asks for everything.
+ */
 export type SyncWish = t.RecordOf<typeof wish>
 
 function versioned<T>(field: t.RecordField<T>, name: 'entry' | 'key') {
@@ -162,7 +172,9 @@ const versionedKeys = t.defaulted(
 const heldModel = tuple({ epoch: counter(), version: counter() })
 
 const sentModel = tuple({ epoch: counter(), version: counter(), functions: t.natural() })
-/** The state of the sender's own record that `alike` refers to, with the number of its functions. */
+/**
+ * The state of the sender's own record that `alike` refers to, with the number of its functions.
+ */
 export type SyncSentModel = t.RecordOf<typeof sentModel>
 
 const alikeRun = tuple({
@@ -172,8 +184,9 @@ const alikeRun = tuple({
   count: t.natural(),
 })
 /**
- * Functions that are the same as those of the sender, but for their owner: `count` of them from position `first` on, in the order of their keys.
- * `version` and `advertised_at` are those of the owner.
+ * Functions that are the same as those of the sender, but for their owner: `count` of them from
+ * position `first` on, in the order of their keys. `version` and `advertised_at` are those of the
+ * owner.
  */
 
 const head = {
@@ -185,9 +198,15 @@ const head = {
   beat: counter(),
   age_ms: t.natural(0),
   report: selfReport,
-  /** The version after which the changes start; 0: this is the whole record, and anything it does not name does not exist. */
+  /**
+   * The version after which the changes start; 0: this is the whole record, and anything it does
+   * not name does not exist.
+   */
   since: counter(0),
-  /** On every piece of a whole record too large for one frame: the version of the whole. Each piece continues the previous one. */
+  /**
+   * On every piece of a whole record too large for one frame: the version of the whole. Each piece
+   * continues the previous one.
+   */
   whole: t.omittable(counter()),
   /** Only for a node that asked with a `model`. */
   alike: t.omittable(t.list(alikeRun)),
@@ -232,14 +251,20 @@ function grouped(elements: readonly { readonly kind: SyncKind }[]): Record<strin
 const kinds = {
   /** The sender has these states of these records. */
   have: t.record({ kind: t.literal('have'), items: t.list(stamp) }),
-  /** The sender lacks these. With `model`, the answer need not repeat what the receiver's own record has too. */
+  /**
+   * The sender lacks these. With `model`, the answer need not repeat what the receiver's own record
+   * has too.
+   */
   want: t.record({ kind: t.literal('want'), owners: t.list(wish), model: t.omittable(heldModel) }),
   state: t.record({
     kind: t.literal('state'),
     owners: t.list(state),
     model: t.omittable(sentModel),
   }),
-  /** Hash over all stamps without their beats; `overdue`: records whose owners have been silent for too long at the sender. */
+  /**
+   * Hash over all stamps without their beats; `overdue`: records whose owners have been silent for
+   * too long at the sender.
+   */
   digest: t.record({
     kind: t.literal('digest'),
     hash: t.text(),

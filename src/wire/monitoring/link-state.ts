@@ -1,4 +1,7 @@
-/** Link-state routing of a node. Also the dashboard reads it, so this file imports nothing that runs in nodes only. */
+/**
+ * Link-state routing of a node. Also the dashboard reads it, so this file imports nothing that runs
+ * in nodes only.
+ */
 import { count, list, mapOf, nullable, type ReadOnly, record, text } from './monitoring-fields.ts'
 
 export const linkStateBody = record({

@@ -1,8 +1,11 @@
 /**
- * What can be done to nodes, queues and whatever systems have, as `GET /mgmt/v1/actions` lists it, and what comes back.
+ * What can be done to nodes, queues and whatever systems have, as `GET /mgmt/v1/actions` lists it,
+ * and what comes back.
  *
- * An action is declared once, by the system that does it. Its path is `POST /mgmt/v1/{subject}/{id}/{name}`, and its body has the members of its
- * `input` beside those of {@link actionRequest}. With `?dry_run=true` nothing is changed, and the answer says what would be.
+ * An action is declared once, by the system that does it. Its path is `POST
+ * /mgmt/v1/{subject}/{id}/{name}`, and its body has the members of its `input` beside those of
+ * {@link actionRequest}. With `?dry_run=true` nothing is changed, and the answer says what would
+ * be.
  */
 import { Type } from 'typebox'
 import {
@@ -19,15 +22,18 @@ import {
 } from './monitoring-fields.ts'
 
 /**
- * `acknowledge`: whoever may acknowledge, also without `mgmt_enabled`; for what changes no node. `operate`: operators and admins may. `administer`: admins
- * only.
+ * `acknowledge`: whoever may acknowledge, also without `mgmt_enabled`; for what changes no node.
+ * `operate`: operators and admins may. `administer`: admins only.
  */
 export const ACTION_PERMISSIONS = ['acknowledge', 'operate', 'administer'] as const
 export type ActionPermission = (typeof ACTION_PERMISSIONS)[number]
 
 /** One row of the table of actions, for whoever may do it. */
 export const offeredAction = record({
-  /** What it is done to: `node`, `queue`, … Its id is that of `subject.id`: a node's URL, `CLUSTER/NAME` for a queue. */
+  /**
+   * What it is done to: `node`, `queue`, … Its id is that of `subject.id`: a node's URL,
+   * `CLUSTER/NAME` for a queue.
+   */
   subject: text,
   name: text,
   /** For a button: `Send back`. */
@@ -35,16 +41,24 @@ export const offeredAction = record({
   /** One sentence. */
   description: text,
   permission: oneOf(ACTION_PERMISSIONS),
-  /** Removes something for good: the name of the subject has to be typed, and is sent as `confirm`. */
+  /**
+   * Removes something for good: the name of the subject has to be typed, and is sent as `confirm`.
+   */
   confirm: flag,
-  /** JSON Schema of an object. Each property has a description; those that are not `required` can be left out. */
+  /**
+   * JSON Schema of an object. Each property has a description; those that are not `required` can be
+   * left out.
+   */
   input: mapOf(anything),
   /**
-   * Offered while this member of the subject, as its own path answers it, has one of the values, or is absent. An object counts as `true`, null as
-   * `false`. Null: always.
+   * Offered while this member of the subject, as its own path answers it, has one of the values, or
+   * is absent. An object counts as `true`, null as `false`. Null: always.
    */
   offered_when: nullable(record({ member: text, values: list(Type.Union([text, flag])) })),
-  /** Another action that takes it back. Null: there is none, or what it takes depends on the result: see `undo` of the answer. */
+  /**
+   * Another action that takes it back. Null: there is none, or what it takes depends on the result:
+   * see `undo` of the answer.
+   */
   undone_by: nullable(text),
   /** Refused without a `reason`. Absent: it can be left out. */
   needs_reason: optional(flag),
@@ -55,7 +69,10 @@ export type OfferedAction = ReadOnly<typeof offeredAction>
 
 /** An administrator can do it all the same, with `force`. */
 export const FORCE_NEEDED = 'force_needed'
-/** Why something was refused, where a program can do something about it. Page and commands read it, never the message. */
+/**
+ * Why something was refused, where a program can do something about it. Page and commands read it,
+ * never the message.
+ */
 export const REFUSAL_REASONS = [FORCE_NEEDED] as const
 export type RefusalReason = (typeof REFUSAL_REASONS)[number]
 
@@ -68,7 +85,10 @@ export const actionRequest = {
   reason: optional(Type.String({ maxLength: REASON_MAX })),
   /** The name of the subject, where the action asks for it. Without it the answer is 428. */
   confirm: optional(text),
-  /** Also if that leaves a cluster without a healthy node, a group without a majority, or a cluster without a route. Admins only. */
+  /**
+   * Also if that leaves a cluster without a healthy node, a group without a majority, or a cluster
+   * without a route. Admins only.
+   */
   force: optional(flag),
 } as const
 

@@ -50,7 +50,9 @@ const envelope = { request_id: text, observed_at: time }
 const answer = <P extends Record<string, TSchema>>(members: P) =>
   record({ ...envelope, ...members })
 
-/** Of every list. `next_cursor` goes on where the page ends, also when something has changed since. */
+/**
+ * Of every list. `next_cursor` goes on where the page ends, also when something has changed since.
+ */
 const page = record({ limit: count, next_cursor: nullable(text), total: count })
 export type ManagementPage = ReadOnly<typeof page>
 
@@ -63,7 +65,10 @@ const columns = record(
 /** What went wrong, with the HTTP status beside it. */
 const managementError = answer({
   error: record({
-    /** `invalid_request`, `unauthenticated`, `forbidden`, `not_found`, `rate_limited`, `unavailable`, … */
+    /**
+     * `invalid_request`, `unauthenticated`, `forbidden`, `not_found`, `rate_limited`,
+     * `unavailable`, …
+     */
     code: text,
     /** What, where, and what to do. */
     message: text,

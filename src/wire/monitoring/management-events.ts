@@ -1,8 +1,10 @@
 /**
- * What `GET /mgmt/v1/events` sends, as server-sent events: `id` and `event` repeat `event_id` and `type`.
+ * What `GET /mgmt/v1/events` sends, as server-sent events: `id` and `event` repeat `event_id` and
+ * `type`.
  *
- * Whatever changes the state of something is sent at once, at most four frames a second. Numbers come once a second, and only those that changed.
- * A reader that was away sends the last id as `Last-Event-ID` and gets what it missed, or a `gap`: then it reads everything anew.
+ * Whatever changes the state of something is sent at once, at most four frames a second. Numbers
+ * come once a second, and only those that changed. A reader that was away sends the last id as
+ * `Last-Event-ID` and gets what it missed, or a `gap`: then it reads everything anew.
  */
 
 import type { Change, FabricHealth, NodeRow, Problem } from './management.ts'
@@ -19,7 +21,9 @@ interface Payloads {
   nodes: { readonly nodes: readonly NodeRow[] }
   /** Nodes that are no longer listed at all. */
   nodes_removed: { readonly node_ids: readonly string[] }
-  /** Vitals that changed: `node_id` and the vitals of {@link NodeColumns}, the others are left out. */
+  /**
+   * Vitals that changed: `node_id` and the vitals of {@link NodeColumns}, the others are left out.
+   */
   numbers: { readonly columns: Pick<NodeColumns, 'node_id' | 'observed_at'> & Partial<NodeColumns> }
   /** An entry of the list of changes. */
   change: { readonly change: Change }

@@ -1,4 +1,7 @@
-/** Messages of a queue, one by one: those that wait, and those that were given up. Whoever reads them needs a token, as their contents are shown. */
+/**
+ * Messages of a queue, one by one: those that wait, and those that were given up. Whoever reads
+ * them needs a token, as their contents are shown.
+ */
 import {
   anything,
   count,
@@ -31,7 +34,10 @@ export type MessageRow = ReadOnly<typeof messageRow>
 
 export const deadLetterRow = record({
   ...messageRow.properties,
-  /** What its last consumer reported; `reason` where it reported nothing. Letters with the same error can be sent back or deleted together. */
+  /**
+   * What its last consumer reported; `reason` where it reported nothing. Letters with the same
+   * error can be sent back or deleted together.
+   */
   error: text,
   /** The rule by which the queue gave it up: `Max retries exceeded`. */
   reason: text,
@@ -41,6 +47,9 @@ export const deadLetterRow = record({
 })
 export type DeadLetterRow = ReadOnly<typeof deadLetterRow>
 
-/** Dead letters with one error, as the latest has it: errors that differ only in an id, an address or a time are one. The most frequent comes first. */
+/**
+ * Dead letters with one error, as the latest has it: errors that differ only in an id, an address
+ * or a time are one. The most frequent comes first.
+ */
 export const deadLetterGroup = record({ error: text, count, last_at: nullable(time) })
 export type DeadLetterGroup = ReadOnly<typeof deadLetterGroup>

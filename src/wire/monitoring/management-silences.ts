@@ -1,4 +1,7 @@
-/** Silences: what is planned work, so that its problems notify nobody. `GET /mgmt/v1/silences` lists them. */
+/**
+ * Silences: what is planned work, so that its problems notify nobody. `GET /mgmt/v1/silences` lists
+ * them.
+ */
 import { oneOf, type ReadOnly, record, text, time } from './monitoring-fields.ts'
 
 /** What can be silenced: a node, a cluster, or a kind of problem. */

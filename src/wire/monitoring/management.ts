@@ -1,9 +1,11 @@
 /**
  * What a node knows of the whole fabric, as the dashboard and other tools read it below `/mgmt/v1`.
  *
- * Every answer has a `request_id` and `observed_at`. Times are Unix seconds. Null is "not known", never zero: a Python node reports no numbers,
- * and a node that has just started knows nothing of yesterday. Names come from other nodes, so readers show them as text only; commands are ready
- * to be run, and quoted. management-answers.ts says which record answers which path, and management-events.ts what the stream sends.
+ * Every answer has a `request_id` and `observed_at`. Times are Unix seconds. Null is "not known",
+ * never zero: a Python node reports no numbers, and a node that has just started knows nothing of
+ * yesterday. Names come from other nodes, so readers show them as text only; commands are ready to
+ * be run, and quoted. management-answers.ts says which record answers which path, and
+ * management-events.ts what the stream sends.
  */
 import { actionCall } from './management-actions.ts'
 import { silence } from './management-silences.ts'
@@ -23,9 +25,13 @@ import {
   time,
 } from './monitoring-fields.ts'
 
-// ── Nodes ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Nodes
+// ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Of nodes and clusters. `unavailable`: gone without a goodbye, or out of reach. `drained`: takes no new work, on purpose. */
+/**
+ * Of nodes and clusters. `unavailable`: gone without a goodbye, or out of reach. `drained`: takes
+ * no new work, on purpose.
+ */
 export const MANAGED_STATUSES = [
   'healthy',
   'degraded',
@@ -37,7 +43,10 @@ export const MANAGED_STATUSES = [
 export type ManagedStatus = (typeof MANAGED_STATUSES)[number]
 const managedStatus = oneOf(MANAGED_STATUSES)
 
-/** The numbers that each node sends with its sign of life: at most half a minute old. All null for a node that sends none. */
+/**
+ * The numbers that each node sends with its sign of life: at most half a minute old. All null for a
+ * node that sends none.
+ */
 export const vitals = record({
   calls_per_second: nullable(amount),
   failed_percent: nullable(amount),
@@ -53,7 +62,10 @@ export const vitals = record({
 })
 export type Vitals = ReadOnly<typeof vitals>
 
-/** A row of the list of nodes. With `as=columns` the answer has one array for each of these members, in the same order. */
+/**
+ * A row of the list of nodes. With `as=columns` the answer has one array for each of these members,
+ * in the same order.
+ */
 export const nodeRow = record({
   /** Its URL. */
   node_id: text,
@@ -62,7 +74,10 @@ export const nodeRow = record({
   cluster_id: text,
   region: nullable(text),
   status: managedStatus,
-  /** Why it is not healthy, in a few words: `gone since 02:41` is for the reader to write, `gone` stands here. Empty when healthy. */
+  /**
+   * Why it is not healthy, in a few words: `gone since 02:41` is for the reader to write, `gone`
+   * stands here. Empty when healthy.
+   */
   reason: text,
   /** The worst problem about it. */
   problem_id: nullable(text),
@@ -142,7 +157,8 @@ export const nodeDetail = record({
 })
 export type NodeDetail = ReadOnly<typeof nodeDetail>
 
-// ── Problems ────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Problems
+// ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const PROBLEM_SEVERITIES = ['critical', 'warning', 'info'] as const
 export type ProblemSeverity = (typeof PROBLEM_SEVERITIES)[number]
@@ -166,14 +182,19 @@ export const acknowledgement = record({
   by: text,
   /** What they want others to know. */
   note: optional(text),
-  /** When the problem counts as new again. Absent: it is acknowledged until it is over or gets worse. */
+  /**
+   * When the problem counts as new again. Absent: it is acknowledged until it is over or gets
+   * worse.
+   */
   until: optional(time),
 })
 export type Acknowledgement = ReadOnly<typeof acknowledgement>
 
 /** One fault, whoever saw it. The same words and codes as `mpreg doctor`. */
 export const problem = record({
-  /** The same for as long as it lasts, at every node: from its code, its subject and when it began. */
+  /**
+   * The same for as long as it lasts, at every node: from its code, its subject and when it began.
+   */
   id: text,
   code: text,
   severity: oneOf(PROBLEM_SEVERITIES),
@@ -183,9 +204,15 @@ export const problem = record({
   remedy: text,
   /** Shows more, or does it. May be empty. */
   command: text,
-  /** Whose machine the command is for: a node, or the address of a client. Absent: it does the same on any. */
+  /**
+   * Whose machine the command is for: a node, or the address of a client. Absent: it does the same
+   * on any.
+   */
   machine: optional(text),
-  /** What it is about: a peer, a function, a queue. Absent: the node is of a version that does not report it. */
+  /**
+   * What it is about: a peer, a function, a queue. Absent: the node is of a version that does not
+   * report it.
+   */
   subject: optional(text),
   subjects: list(subject),
   /** When it was first seen. */
@@ -220,8 +247,9 @@ export const fabricHealth = record({
   /** Nodes that do their work. */
   nodes_healthy: count,
   /**
-   * Nodes that are there and have not said yet whether something is wrong, the node asked included. Above 0, an empty list of problems does not mean
-   * that all is well. Absent: the node is of a version that does not count them.
+   * Nodes that are there and have not said yet whether something is wrong, the node asked included.
+   * Above 0, an empty list of problems does not mean that all is well. Absent: the node is of a
+   * version that does not count them.
    */
   nodes_pending: optional(count),
   /** The last problem that is over. */
@@ -229,7 +257,8 @@ export const fabricHealth = record({
 })
 export type FabricHealth = ReadOnly<typeof fabricHealth>
 
-// ── Clusters and routes ─────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Clusters and routes
+// ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const clusterRow = record({
   cluster_id: text,
@@ -276,7 +305,10 @@ export const routeAnswer = record({
   path: nullable(list(text)),
   /** One sentence. */
   reason: text,
-  /** The node whose view this is; another one than that of `from` where that cluster could not be asked. */
+  /**
+   * The node whose view this is; another one than that of `from` where that cluster could not be
+   * asked.
+   */
   seen_by: text,
   options: list(routeOption),
   commands: list(text),
@@ -297,7 +329,8 @@ export const linkStateEntry = record({
 })
 export type LinkStateEntry = ReadOnly<typeof linkStateEntry>
 
-// ── Functions and topics ────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Functions and topics
+// ────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const functionRow = record({
   name: text,
@@ -316,7 +349,10 @@ export const functionRow = record({
   resources: list(text),
   /** One sentence by whoever registered it. */
   doc: text,
-  /** The last time it threw, within the hour, and where that was. Errors that blame the caller do not count. */
+  /**
+   * The last time it threw, within the hour, and where that was. Errors that blame the caller do
+   * not count.
+   */
   last_error: optional(nullable(record({ text, at: time, node_id: text }))),
 })
 export type FunctionRow = ReadOnly<typeof functionRow>
@@ -363,7 +399,10 @@ const callerRow = record({
 })
 export type CallerRow = ReadOnly<typeof callerRow>
 
-/** Where a call, a publication or a message would go from here, or an entry of the cache is, and why: what `mpreg explain` says. */
+/**
+ * Where a call, a publication or a message would go from here, or an entry of the cache is, and
+ * why: what `mpreg explain` says.
+ */
 export const resolution = record({
   /** `function`, `topic`, `queue`, or what another system explains. */
   kind: text,
@@ -376,17 +415,21 @@ export const resolution = record({
   candidates: list(candidateGroup),
   callers: list(callerRow),
   refusals: list(refusalRow),
-  /** What it is judged by, and what was done: the latest last. Absent: nothing but the candidates. */
+  /**
+   * What it is judged by, and what was done: the latest last. Absent: nothing but the candidates.
+   */
   evidence: optional(list(record({ what: text, at: nullable(time), text }))),
   commands: list(text),
 })
 export type Resolution = ReadOnly<typeof resolution>
 
-// ── Queues ──────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Queues
+// ──────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * What happens in a queue. `stuck`: its messages are not handled, for the reason in `summary`. `full`: it rejects messages. `growing`: it fills faster than it drains.
- * `later`: all messages wait for their time.
+ * What happens in a queue. `stuck`: its messages are not handled, for the reason in `summary`.
+ * `full`: it rejects messages. `growing`: it fills faster than it drains. `later`: all messages
+ * wait for their time.
  */
 const QUEUE_VERDICTS = [
   'idle',
@@ -406,7 +449,10 @@ export const queueRow = record({
   cluster_id: text,
   /** Nodes that have it: several where they share it. */
   nodes: list(text),
-  /** As bad as its worst problem. `drained`: its messages wait on purpose, for a paused queue or a consumer that comes at times. */
+  /**
+   * As bad as its worst problem. `drained`: its messages wait on purpose, for a paused queue or a
+   * consumer that comes at times.
+   */
   status: managedStatus,
   verdict: oneOf(QUEUE_VERDICTS),
   /** The verdict in words: `empty in 50 s`. */
@@ -444,7 +490,10 @@ export const queueDetail = record({
       in_flight: count,
       /** When it last asked for messages; null: it has them sent. */
       last_at: nullable(time),
-      /** Its program, process and machine, as in `mailer 4711 on host-3`; null: it did not say. Nodes of older releases leave out this and what follows. */
+      /**
+       * Its program, process and machine, as in `mailer 4711 on host-3`; null: it did not say.
+       * Nodes of older releases leave out this and what follows.
+       */
       program: optional(nullable(text)),
       /** Of its machine; null: not known, as where it is connected to another node. */
       address: optional(nullable(text)),
@@ -456,11 +505,17 @@ export const queueDetail = record({
   ),
   /** The reason is the error that their consumer reported, if it did. */
   dead_letters_by_reason: list(record({ reason: text, count, last_at: time })),
-  /** Waiting messages that a limit holds, and the keys with the most. Absent: the queue has no limits for each key. */
+  /**
+   * Waiting messages that a limit holds, and the keys with the most. Absent: the queue has no
+   * limits for each key.
+   */
   held_by_key: optional(
     record({ messages: count, keys: list(record({ key: text, messages: count, limit: text })) }),
   ),
-  /** Jobs that wait for other jobs: the oldest, each with the first job that it waits for. Absent: there are none. */
+  /**
+   * Jobs that wait for other jobs: the oldest, each with the first job that it waits for. Absent:
+   * there are none.
+   */
   blocked_jobs: optional(
     record({
       count,
@@ -481,7 +536,8 @@ export const queueDetail = record({
 })
 export type QueueDetail = ReadOnly<typeof queueDetail>
 
-// ── Other systems ───────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Other systems
+// ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A row of what a system shows, besides the columns that it declares. */
 export interface SystemRow {
@@ -502,7 +558,10 @@ const systemTable = record({
   title: text,
   /** What a row is, in the singular. */
   row: text,
-  /** By importance, each with a description. Units are part of the names: `used_bytes`, `reads_per_second`. */
+  /**
+   * By importance, each with a description. Units are part of the names: `used_bytes`,
+   * `reads_per_second`.
+   */
   columns: mapOf(text),
   /** Stands in place of an empty table. */
   none: text,
@@ -521,7 +580,10 @@ const systemTable = record({
 })
 export type SystemTable = ReadOnly<typeof systemTable>
 
-/** What a system of the nodes shows of itself: tables, charts and explanations, declared by its definition. */
+/**
+ * What a system of the nodes shows of itself: tables, charts and explanations, declared by its
+ * definition.
+ */
 export const systemPage = record({
   name: text,
   /** Below `/ui/`. */
@@ -540,7 +602,8 @@ export const systemPage = record({
 })
 export type SystemPage = ReadOnly<typeof systemPage>
 
-// ── Calls, changes, charts ──────────────────────────────────────────────────────────────────────────────────────────────
+// ── Calls, changes, charts
+// ──────────────────────────────────────────────────────────────────────────────────────────────
 
 export const CALL_OUTCOMES = ['refused', 'failed', 'slow'] as const
 export type CallOutcomeKind = (typeof CALL_OUTCOMES)[number]
@@ -650,7 +713,10 @@ export const timeline = record({
 })
 export type Timeline = ReadOnly<typeof timeline>
 
-/** What `/metrics/timeline` can be asked for, besides the `metrics` of a node. The first four know every scope but `queue`. */
+/**
+ * What `/metrics/timeline` can be asked for, besides the `metrics` of a node. The first four know
+ * every scope but `queue`.
+ */
 export const TIMELINE_METRICS = [
   'calls_per_second',
   'failed_percent',
@@ -665,7 +731,8 @@ export const TIMELINE_METRICS = [
 ] as const
 export type TimelineMetric = (typeof TIMELINE_METRICS)[number]
 
-// ── Who asks ────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Who asks
+// ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Each may what those before it may. */
 export const MANAGEMENT_ROLES = ['reader', 'operator', 'admin'] as const
@@ -677,15 +744,24 @@ export const whoami = record({
   role: oneOf(MANAGEMENT_ROLES),
   /** `read`, `read_changes`, `acknowledge`, `drain`, … */
   permissions: list(text),
-  /** To be sent as `X-CSRF-Token` with whatever changes something; null where a cookie does not say who asks. */
+  /**
+   * To be sent as `X-CSRF-Token` with whatever changes something; null where a cookie does not say
+   * who asks.
+   */
   csrf_token: nullable(text),
   /** The node that is asked. */
   node: record({ node_id: text, name: text, cluster_id: text, version: text }),
-  /** Of nodes that it is linked to: where their monitoring services listen, for when this one does not answer. */
+  /**
+   * Of nodes that it is linked to: where their monitoring services listen, for when this one does
+   * not answer.
+   */
   pages: optional(list(record({ name: text, url: text }))),
   /** Whether nodes can be changed at all here: `mgmt_enabled`. */
   changes_enabled: flag,
-  /** The node has a token: whoever signs in with it may do more. Absent: from a node of another version. */
+  /**
+   * The node has a token: whoever signs in with it may do more. Absent: from a node of another
+   * version.
+   */
   can_sign_in: optional(flag),
 })
 export type Whoami = ReadOnly<typeof whoami>

@@ -1,10 +1,12 @@
 /**
- * Which body answers which monitoring path: the contract between a node's HTTP service and its readers.
+ * Which body answers which monitoring path: the contract between a node's HTTP service and its
+ * readers.
  *
- *     type Body = MonitoringAnswer<'/health'>   // { status: 'ok', federation_health: {…}, timestamp }
+ *     // { status: 'ok', federation_health: {…}, timestamp }
+ *     type Body = MonitoringAnswer<'/health'>
  *
- * The service documents its routes with these schemas, clients take their types from them, and the recorded bodies of the Python
- * implementation are tested against them.
+ * The service documents its routes with these schemas, clients take their types from them, and the
+ * recorded bodies of the Python implementation are tested against them.
  */
 import { type TSchema, Type } from 'typebox'
 import { FreeObject } from '../codec/schema.ts'

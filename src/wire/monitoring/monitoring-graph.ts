@@ -1,4 +1,7 @@
-/** What a node reports over HTTP about the graph of clusters: measurements, paths it has given up, and suggestions. */
+/**
+ * What a node reports over HTTP about the graph of clusters: measurements, paths it has given up,
+ * and suggestions.
+ */
 import { Type } from 'typebox'
 import {
   amount,
@@ -62,7 +65,9 @@ export const graphSuggestion = record({
   priority: count,
   description: text,
   affected_nodes: list(text),
-  /** 0 to 1, as is the next: how much and at which price, of the kind of suggestion; not measured. */
+  /**
+   * 0 to 1, as is the next: how much and at which price, of the kind of suggestion; not measured.
+   */
   estimated_improvement: amount,
   implementation_cost: amount,
 })
@@ -201,6 +206,9 @@ const clusterNode = record({
 })
 export type ClusterNode = ReadOnly<typeof clusterNode>
 
-/** The clusters as a graph: those next door, and all that are heard of where link-state routing is on. */
+/**
+ * The clusters as a graph: those next door, and all that are heard of where link-state routing is
+ * on.
+ */
 export const clusterGraph = record({ clusters: list(clusterNode), links: list(clusterLink) })
 export type ClusterGraph = ReadOnly<typeof clusterGraph>

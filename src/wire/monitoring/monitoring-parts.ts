@@ -1,5 +1,6 @@
 /**
- * What a node reports over HTTP about its parts: discovery, DNS, persistence, configuration, routing, and its own log.
+ * What a node reports over HTTP about its parts: discovery, DNS, persistence, configuration,
+ * routing, and its own log.
  *
  * Members marked optional are left out when they have no value.
  */
@@ -31,7 +32,8 @@ import {
   time,
 } from './monitoring-fields.ts'
 
-// ── Configuration ───────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Configuration
+// ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const policyStatus = record({
   federation_mode: federationMode,
@@ -57,7 +59,8 @@ export const configurationStatus = record({
 })
 export type ConfigurationStatus = ReadOnly<typeof configurationStatus>
 
-// ── Routing ─────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Routing
+// ─────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 const routeTraceCandidate = record({
   destination: record({ cluster_id: text }),
@@ -99,7 +102,8 @@ export const transportEndpoints = record({
 })
 export type TransportEndpoints = ReadOnly<typeof transportEndpoints>
 
-// ── Discovery ───────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Discovery
+// ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 const entryCounts = record({
   functions: count,
@@ -245,7 +249,8 @@ export const dnsGatewayStatus = Type.Union([
 ])
 export type DnsGatewayStatus = ReadOnly<typeof dnsGatewayStatus>
 
-// ── Persistence ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Persistence
+// ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 const persistence = record({
   enabled: Type.Literal(true),

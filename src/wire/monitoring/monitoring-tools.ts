@@ -1,6 +1,6 @@
 /**
- * What a node offers operators over HTTP: its index of paths, whether it can take work, and its log switches.
- * The protocol of the Python implementation has only the index of these.
+ * What a node offers operators over HTTP: its index of paths, whether it can take work, and its log
+ * switches. The protocol of the Python implementation has only the index of these.
  */
 import {
   amount,
@@ -49,7 +49,10 @@ export const logStatus = record({
   known_scopes: list(text),
   /** About scopes that match nothing. */
   warnings: list(text),
-  /** When a change that was made for a time ends; null: there is none. Absent: the node makes no such changes. */
+  /**
+   * When a change that was made for a time ends; null: there is none. Absent: the node makes no
+   * such changes.
+   */
   until: optional(nullable(time)),
 })
 export type LogStatus = ReadOnly<typeof logStatus>

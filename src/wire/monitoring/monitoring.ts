@@ -1,10 +1,13 @@
 /**
- * What a node reports over HTTP about its health, load, alerts and topology: the records that monitoring answers are made of.
+ * What a node reports over HTTP about its health, load, alerts and topology: the records that
+ * monitoring answers are made of.
  *
- * One declaration gives the type every room uses and the schema the OpenAPI document shows. Times are Unix seconds. A member that may be
- * null has no source in some nodes; null then stands where the protocol wants the member, and nothing is made up. Further members may
- * follow those declared here; readers skip what they do not know. monitoring-parts.ts has the records of discovery, routing, persistence
- * and configuration; monitoring-answers.ts says which record answers which path.
+ * One declaration gives the type every room uses and the schema the OpenAPI document shows. Times
+ * are Unix seconds. A member that may be null has no source in some nodes; null then stands where
+ * the protocol wants the member, and nothing is made up. Further members may follow those declared
+ * here; readers skip what they do not know. monitoring-parts.ts has the records of discovery,
+ * routing, persistence and configuration; monitoring-answers.ts says which record answers which
+ * path.
  */
 import { Type } from 'typebox'
 import {
@@ -24,7 +27,8 @@ import {
 } from './monitoring-fields.ts'
 import { clusterGraph, graphMonitorStatus, graphSuggestion } from './monitoring-graph.ts'
 
-// ── Health ──────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Health
+// ──────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const HEALTH_STATUSES = ['healthy', 'degraded', 'critical', 'unavailable'] as const
 export type HealthStatus = (typeof HEALTH_STATUSES)[number]
@@ -79,7 +83,8 @@ export const healthSummary = record({
 })
 export type HealthSummary = ReadOnly<typeof healthSummary>
 
-// ── Systems ─────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Systems
+// ─────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** The systems that have metrics of their own. */
 export const MONITORED_SYSTEMS = ['rpc', 'pubsub', 'queue', 'cache', 'federation'] as const
@@ -214,7 +219,8 @@ export const connectionMetrics = record({
 })
 export type ConnectionMetrics = ReadOnly<typeof connectionMetrics>
 
-// ── Events and timelines ────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Events and timelines
+// ────────────────────────────────────────────────────────────────────────────────────────────────
 
 const EVENT_SYSTEMS = [...MONITORED_SYSTEMS, 'transport'] as const
 export type EventSystem = (typeof EVENT_SYSTEMS)[number]
@@ -245,7 +251,8 @@ export const monitoringEvent = record({
 })
 export type MonitoringEvent = ReadOnly<typeof monitoringEvent>
 
-// ── Performance and alerts ──────────────────────────────────────────────────────────────────────────────────────────────
+// ── Performance and alerts
+// ──────────────────────────────────────────────────────────────────────────────────────────────
 
 const TRENDS = ['improving', 'degrading', 'stable', 'insufficient_data'] as const
 export type Trend = (typeof TRENDS)[number]
@@ -334,7 +341,10 @@ export const severityBreakdown = record({
 })
 export type SeverityBreakdown = ReadOnly<typeof severityBreakdown>
 
-/** Metrics with a history. The first three and `active_correlations` come from the unified monitor, the others from the performance service. */
+/**
+ * Metrics with a history. The first three and `active_correlations` come from the unified monitor,
+ * the others from the performance service.
+ */
 export const TIMESERIES_METRICS = [
   'health_score',
   'latency_ms',
@@ -349,14 +359,18 @@ export type TimeseriesMetric = (typeof TIMESERIES_METRICS)[number]
 export const timeseriesPoint = Type.Tuple([time, amount])
 export type TimeseriesPoint = ReadOnly<typeof timeseriesPoint>
 
-// ── Topology ────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Topology
+// ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const topologyNode = record({
   node_id: text,
   cluster_id: text,
   host: text,
   port: count,
-  /** Of the requests over the link to it; null: there is no link, and the status is failure detection's word. */
+  /**
+   * Of the requests over the link to it; null: there is no link, and the status is failure
+   * detection's word.
+   */
   health_score: nullable(amount),
   status: healthStatus,
   last_seen: time,
@@ -384,7 +398,10 @@ export const topology = record({
   summary: record({
     total_nodes: count,
     total_edges: count,
-    /** Hops. This and the next are null for graphs too large to measure, and where not all links are known. */
+    /**
+     * Hops. This and the next are null for graphs too large to measure, and where not all links are
+     * known.
+     */
     graph_diameter: nullable(count),
     clustering_coefficient: nullable(amount),
   }),
@@ -399,7 +416,9 @@ export type Topology = ReadOnly<typeof topology>
 
 export const routingPaths = record({
   total_paths: count,
-  /** Hops; 0 with one node at most, null while no two nodes are joined or not all links are known. */
+  /**
+   * Hops; 0 with one node at most, null while no two nodes are joined or not all links are known.
+   */
   average_path_length: nullable(amount),
   path_efficiency: nullable(amount),
   /** Links that could be lost without splitting anything; null where not all links are known. */

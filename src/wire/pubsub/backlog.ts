@@ -1,6 +1,6 @@
 /**
- * `fabric-backlog`: a node asks another one for messages that a new subscription has missed, and gets them. It is sent only to nodes that announced
- * `backlog/1`.
+ * `fabric-backlog`: a node asks another one for messages that a new subscription has missed, and
+ * gets them. It is sent only to nodes that announced `backlog/1`.
  *
  *     {"role":"fabric-backlog","payload":{"id":"01J…","patterns":[{"pattern":"news.#","exact":false}],"seconds":60}}
  *     {"role":"fabric-backlog","payload":{"id":"01J…","messages":["{\"topic\":\"news.today\",…}"]}}

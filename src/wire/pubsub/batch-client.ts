@@ -1,14 +1,17 @@
 /**
- * Batches: the messages of one turn in one frame, between clients and nodes of this implementation. This file has what both sides need.
+ * Batches: the messages of one turn in one frame, between clients and nodes of this implementation.
+ * This file has what both sides need.
  *
  *     {"role":"pubsub-publish-batch","rows":[["id1",17,1790000002.5,"a.b","me"],["id2",18]],"u":"1"}
  *     {"role":"pubsub-notification-batch","subscription_id":"s","rows":[…]}
  *
- * A row is `[message_id, payload, timestamp, topic, publisher, headers]`, and may end after the payload. A missing timestamp, topic or publisher is
- * that of the row before; missing headers are empty.
+ * A row is `[message_id, payload, timestamp, topic, publisher, headers]`, and may end after the
+ * payload. A missing timestamp, topic or publisher is that of the row before; missing headers are
+ * empty.
  *
- * A client offers batches with `"batches":true` in a publish or subscribe frame, which other nodes skip. A subscriber may get batches from then on.
- * A publisher may send them once an acknowledgement on its connection has `"batches":true` too.
+ * A client offers batches with `"batches":true` in a publish or subscribe frame, which other nodes
+ * skip. A subscriber may get batches from then on. A publisher may send them once an
+ * acknowledgement on its connection has `"batches":true` too.
  */
 import { floatText, quoted } from '../codec/json.ts'
 import { type MessageParts, NO_HEADERS_TEXT } from './pubsub-client.ts'
@@ -17,7 +20,10 @@ import { type MessageParts, NO_HEADERS_TEXT } from './pubsub-client.ts'
 export const BATCH_MESSAGES_MAX = 64
 /** Of the rows of a batch. A larger message travels alone. */
 export const BATCH_CHARACTERS_MAX = 32 * 1024
-/** Of the frame of a batch: a character can take six bytes, as an escape. A node with a lower limit for messages agrees to no batches. */
+/**
+ * Of the frame of a batch: a character can take six bytes, as an escape. A node with a lower limit
+ * for messages agrees to no batches.
+ */
 export const BATCH_LIMIT_BYTES = 8 * BATCH_CHARACTERS_MAX
 
 /** A parsed row. Those of a client are checked before they have this type. */

@@ -30,7 +30,8 @@ export function decodePublishBatch({ rows, u }: Frame, given: string): PublishBa
     throw new FrameError('u', `must be a string of at most ${ID_CHARACTERS_MAX} characters`)
   if (!Array.isArray(rows) || rows.length > BATCH_MESSAGES_MAX)
     throw new FrameError('rows', `must be an array of at most ${BATCH_MESSAGES_MAX} rows`)
-  // Each message gets a copy of the topic and the publisher, so a batch can grow to 64 times its size.
+  // Each message gets a copy of the topic and the publisher, so a batch can grow to 64 times its
+  // size.
   if (given.length > BATCH_LIMIT_BYTES)
     throw new FrameError('', `a batch must have at most ${BATCH_LIMIT_BYTES} characters in all`)
   const text = wholeCharacters(given)

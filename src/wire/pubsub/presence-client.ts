@@ -1,11 +1,12 @@
 /**
- * The client's half of presence. Both frames have roles of their own, so a node without presence refuses them. Both are acknowledged like a
- * subscription, and ended by `pubsub-unsubscribe`.
+ * The client's half of presence. Both frames have roles of their own, so a node without presence
+ * refuses them. Both are acknowledged like a subscription, and ended by `pubsub-unsubscribe`.
  *
  *     {"role":"presence-join","member":{"key":"…","data":{"name":"eva"}},"subscription":{…},"u":"…"}
  *     {"role":"presence-watch","subscription_id":"…","topic":"room.7","u":"…"}
  *
- * A watcher gets notifications whose payload is `{"members":[…]}`, before the acknowledgement, and then `{"joined":[…],"left":["id"]}`.
+ * A watcher gets notifications whose payload is `{"members":[…]}`, before the acknowledgement, and
+ * then `{"joined":[…],"left":["id"]}`.
  */
 import { encodeJson } from '../codec/json.ts'
 import { encodeSubscribe, type SubscribeInit } from './pubsub-client.ts'

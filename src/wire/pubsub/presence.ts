@@ -1,6 +1,7 @@
 /**
- * Presence as nodes read and write it: the frames of clients (presence-client.ts), and the messages between nodes. These travel as `data`
- * messages, which nodes without presence pass on. Only a node whose subscription has {@link PRESENCE_TAG} in the catalog is ever asked.
+ * Presence as nodes read and write it: the frames of clients (presence-client.ts), and the messages
+ * between nodes. These travel as `data` messages, which nodes without presence pass on. Only a node
+ * whose subscription has {@link PRESENCE_TAG} in the catalog is ever asked.
  */
 import { Type } from 'typebox'
 import { copiedText, type PresenceReport } from '../../base/index.ts'
@@ -27,7 +28,10 @@ const watchFrame = frameSchema(
   Type.Object({ subscription_id: Name, topic: Type.String(), u: CorrelationId }),
 )
 
-/** @param identity the name of the client's token. @throws FrameError */
+/**
+ * @param identity the name of the client's token.
+ * @throws FrameError
+ */
 export function decodePresenceJoin(
   parsed: object,
   text: string,
@@ -44,7 +48,10 @@ export function decodePresenceWatch(parsed: unknown): ReturnType<typeof watchFra
   return watchFrame.parse(parsed)
 }
 
-/** The JSON text of a member's data, fit for every watcher. @throws FrameError */
+/**
+ * The JSON text of a member's data, fit for every watcher.
+ * @throws FrameError
+ */
 export function checkedMemberData(text: string): string {
   const bytes = new TextEncoder().encode(text).length
   if (bytes > DATA_BYTES_MAX)
@@ -71,11 +78,16 @@ const memberData: t.Field<string> = {
 const memberRecord = t.record({ id: t.id, identity: t.textOrNull, data: memberData })
 export type MemberRecord = t.RecordOf<typeof memberRecord>
 
-/** A state of one topic's members at one node. Versions rise within a `run`, which is the life of the node's process. */
+/**
+ * A state of one topic's members at one node. Versions rise within a `run`, which is the life of
+ * the node's process.
+ */
 const topicVersion = { topic: t.id, run: t.text(''), version: t.natural() }
 
 const presenceRecords = {
-  /** Asks for the lists that differ from these versions, and for the changes of the next seconds. */
+  /**
+   * Asks for the lists that differ from these versions, and for the changes of the next seconds.
+   */
   ask: t.record({ kind: t.literal('ask'), topics: t.list(t.record(topicVersion)) }),
   list: t.record({ kind: t.literal('list'), ...topicVersion, members: t.list(memberRecord) }),
   change: t.record({

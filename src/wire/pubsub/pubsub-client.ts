@@ -1,4 +1,7 @@
-/** The client's half of publish/subscribe: frames as text. Knows no validator, so that it also runs in a browser. */
+/**
+ * The client's half of publish/subscribe: frames as text. Knows no validator, so that it also runs
+ * in a browser.
+ */
 import {
   encodeJson,
   encodeMembers,
@@ -18,7 +21,10 @@ export interface MessageInit {
   readonly headers?: Readonly<Record<string, unknown>>
 }
 
-/** The message object with all eight fields. @throws EncodingError */
+/**
+ * The message object with all eight fields.
+ * @throws EncodingError
+ */
 export function encodeMessage(init: MessageInit): string {
   const { headers = {}, messageId, payload = null, publisher, timestamp, topic } = init
   return encodeMembers({
@@ -52,7 +58,10 @@ function messageText(parts: MessageParts): string {
   return `${beforePayload(topic)}${payloadText}${beforeId(timestamp)}${idText}${afterId(publisher, headersText)}`
 }
 
-/** This and the next two are the pieces of a message around its payload and its id. Messages in a row often share them. */
+/**
+ * This and the next two are the pieces of a message around its payload and its id. Messages in a
+ * row often share them.
+ */
 export function beforePayload(topic: string): string {
   return `{"topic":${quoted(topic)},"payload":`
 }

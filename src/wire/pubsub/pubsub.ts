@@ -1,8 +1,9 @@
 /**
  * Publish/subscribe frames.
  *
- * A published message is parsed once to know its topic, and rendered once; its payload and headers stay the text they arrived in. The frame for
- * each subscriber is that rendering between a fixed head and the subscriber's tail.
+ * A published message is parsed once to know its topic, and rendered once; its payload and headers
+ * stay the text they arrived in. The frame for each subscriber is that rendering between a fixed
+ * head and the subscriber's tail.
  */
 import { Type } from 'typebox'
 import { copiedText, type TraceContext } from '../../base/index.ts'
@@ -38,7 +39,10 @@ export interface Subscription {
   readonly createdAt: number
   readonly getBacklog: boolean
   readonly backlogSeconds: number
-  /** With presence: a secret of the subscriber, the name of its token, and the JSON text that it says about itself. */
+  /**
+   * With presence: a secret of the subscriber, the name of its token, and the JSON text that it
+   * says about itself.
+   */
   readonly member?:
     | { readonly key: string; readonly identity: string | null; readonly data: string }
     | undefined
@@ -113,7 +117,8 @@ const CANONICAL_ORDER =
   'topic,payload,timestamp,message_id,publisher,headers,routing_path,current_hop'
 
 /**
- * @param at where the message object starts in `text`; `fields` is the same object, parsed and validated
+ * @param at where the message object starts in `text`; `fields` is the same object, parsed and
+ *   validated
  * @throws FrameError when payload or headers can not be passed on
  */
 export function renderMessage(fields: MessageFrame, text: string, at: number): Message {
@@ -146,7 +151,10 @@ export function renderMessage(fields: MessageFrame, text: string, at: number): M
   }
 }
 
-/** Longest text of a frame besides its message, characters: it stays in memory with a message that is kept. */
+/**
+ * Longest text of a frame besides its message, characters: it stays in memory with a message that
+ * is kept.
+ */
 const BESIDES_MESSAGE_MAX = 2048
 
 function withoutFrame(text: string, at: number, end: number): string {
@@ -188,7 +196,10 @@ export function encodeAck(operationId: string, success: boolean, error: string |
 /** `live` for a message as it is published, `backlog` for one replayed to a late subscriber. */
 export type NotificationOrigin = 'live' | 'backlog'
 
-/** The parts of a notification after the message: everything of one subscription that can be prepared once. */
+/**
+ * The parts of a notification after the message: everything of one subscription that can be
+ * prepared once.
+ */
 export function notificationTail(subscriptionId: string): { readonly id: string } {
   return { id: encodeJson(subscriptionId) }
 }

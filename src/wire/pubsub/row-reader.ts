@@ -1,4 +1,7 @@
-/** Turns the rows of a batch (batch-client.ts) into complete messages. Payloads and headers stay the text they arrived in. */
+/**
+ * Turns the rows of a batch (batch-client.ts) into complete messages. Payloads and headers stay the
+ * text they arrived in.
+ */
 import { copiedText, type TraceContext } from '../../base/index.ts'
 import { refuseUnfit } from '../codec/carried-text.ts'
 import { skipSpace, skipValue } from '../codec/json-scan.ts'
@@ -14,8 +17,9 @@ import {
 } from './pubsub-client.ts'
 
 /**
- * A message that came as a row. It knows its parts, so it becomes a row again without a search. They are private, because hooks of programs get
- * the message, and may copy or print it. Only its reader fills it.
+ * A message that came as a row. It knows its parts, so it becomes a row again without a search.
+ * They are private, because hooks of programs get the message, and may copy or print it. Only its
+ * reader fills it.
  */
 export class RowMessage implements Message, MessageParts {
   topic = ''
@@ -96,7 +100,9 @@ export class RowReader {
     return this.#message(row, idText, payloadText, headersText)
   }
 
-  /** Takes over the members of a row that later rows may leave out. False: it has the wrong form. */
+  /**
+   * Takes over the members of a row that later rows may leave out. False: it has the wrong form.
+   */
   #begin(row: unknown): row is readonly unknown[] {
     if (!Array.isArray(row) || row.length < 2 || row.length > ROW_LENGTH_MAX) return false
     if (row.length > 2 && !Object.is(row[2], this.#timestamp)) {
@@ -125,7 +131,9 @@ export class RowReader {
     return this.#text.slice(start, end)
   }
 
-  /** It keeps no slice of the frame: in the backlog, one message would keep its whole batch alive. */
+  /**
+   * It keeps no slice of the frame: in the backlog, one message would keep its whole batch alive.
+   */
   #message(
     row: readonly unknown[],
     idText: string,

@@ -1,9 +1,12 @@
 /**
- * Calls that travel together: the calls of one node to another within a turn of the event loop, in one frame.
+ * Calls that travel together: the calls of one node to another within a turn of the event loop, in
+ * one frame.
  *
- * The common part of the calls (the path, the sender, the receiver) stands once at the beginning; a hop on the way reads only that. Everything
- * after it belongs to the calls: a frame that begins like this is read in this way or not at all, so nothing in them can be mistaken for a member
- * of the frame. Bundles are used only between nodes that announce `bundles/1`, and only within a cluster.
+ * The common part of the calls (the path, the sender, the receiver) stands once at the beginning; a
+ * hop on the way reads only that. Everything after it belongs to the calls: a frame that begins
+ * like this is read in this way or not at all, so nothing in them can be mistaken for a member of
+ * the frame. Bundles are used only between nodes that announce `bundles/1`, and only within a
+ * cluster.
  *
  *     {"role":"fabric-bundle","payload":{"kind":"rpc-requests","count":2,"headers":{…},"target_node":"ws://b","calls":[{…},{…}]}}
  */
@@ -22,7 +25,9 @@ import {
 } from './fabric-call.ts'
 import type { Command } from './rpc.ts'
 
-/** Most calls in a bundle: a few times what real nodes send, and far from what would block a node. */
+/**
+ * Most calls in a bundle: a few times what real nodes send, and far from what would block a node.
+ */
 export const BUNDLE_CALLS_MAX = 256
 
 /** Requests of one node to another. */
@@ -175,7 +180,8 @@ function readBundledResponse(reader: LayoutReader): BundledResponse {
 }
 
 /**
- * Whether a request can travel in a bundle. Requests with names beyond printable ASCII, or with very long deadlines, travel alone.
+ * Whether a request can travel in a bundle. Requests with names beyond printable ASCII, or with
+ * very long deadlines, travel alone.
  * @param deadlineMs the sender still waits
  */
 export function isBundled(

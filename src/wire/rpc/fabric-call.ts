@@ -1,8 +1,10 @@
 /**
- * Frames of calls between nodes, read and written in one pass: they are most of the traffic of a busy link.
+ * Frames of calls between nodes, read and written in one pass: they are most of the traffic of a
+ * busy link.
  *
- * Every implementation prints these frames with the same members in the same order, so they are read by comparing the text between the values;
- * nothing is parsed, and arguments and results are skipped. A frame with another layout may be just as valid: it is left to {@link scanFabricFrame}
+ * Every implementation prints these frames with the same members in the same order, so they are
+ * read by comparing the text between the values; nothing is parsed, and arguments and results are
+ * skipped. A frame with another layout may be just as valid: it is left to {@link scanFabricFrame}
  * and {@link rpcPayloads}, which read all JSON. A test compares the results of both ways.
  */
 
@@ -29,8 +31,9 @@ export interface CallScan {
 }
 
 /**
- * A request or answer in the usual layout; undefined when the frame is anything else.
- * The contents of `args`, `kwargs`, `result`, `error` and `metadata` are not checked: they need not even be JSON.
+ * A request or answer in the usual layout; undefined when the frame is anything else. The contents
+ * of `args`, `kwargs`, `result`, `error` and `metadata` are not checked: they need not even be
+ * JSON.
  */
 export function scanCall(text: string): CallScan | undefined {
   const reader = new LayoutReader(text)

@@ -1,4 +1,7 @@
-/** The client's half of followed requests: what commands can wait for, and frames as text. Knows no validator, so that it also runs in a browser. */
+/**
+ * The client's half of followed requests: what commands can wait for, and frames as text. Knows no
+ * validator, so that it also runs in a browser.
+ */
 import { encodeJson } from '../codec/json.ts'
 import { backlogSeconds as sentSeconds } from '../pubsub/pubsub-client.ts'
 
@@ -6,7 +9,10 @@ import { backlogSeconds as sentSeconds } from '../pubsub/pubsub-client.ts'
 export type WaitTarget =
   /** A message on a topic, or on any that fits a pattern. */
   | { readonly topic: string; readonly where?: Conditions; readonly backlogSeconds?: number }
-  /** The next message of a queue. It is acknowledged if the request succeeds, and goes back to the queue otherwise. */
+  /**
+   * The next message of a queue. It is acknowledged if the request succeeds, and goes back to the
+   * queue otherwise.
+   */
   | { readonly queue: string }
   /** A value in the cache. With `changed`, one that is written from now on. */
   | { readonly cache: string; readonly where?: Conditions; readonly changed?: boolean }
@@ -31,7 +37,10 @@ export interface FollowInit {
 
 const RPC = '{"role":"rpc",'
 
-/** @param rpc the frame of the same request when nobody follows it. @throws EncodingError */
+/**
+ * @param rpc the frame of the same request when nobody follows it.
+ * @throws EncodingError
+ */
 export function followedFrame(
   rpc: string,
   { id, partsAhead, timeoutMs, waits }: FollowInit,

@@ -1,4 +1,7 @@
-/** Followed requests: they have the members of an `rpc` request, and more. Their answer is the same; partial results come before it. */
+/**
+ * Followed requests: they have the members of an `rpc` request, and more. Their answer is the same;
+ * partial results come before it.
+ */
 import { Type } from 'typebox'
 import { encodeJson } from '../codec/json.ts'
 import { CorrelationId, FreeObject, frameSchema, Maybe, Name } from '../codec/schema.ts'
@@ -109,7 +112,10 @@ export function decodeFollow(frame: Frame, text: string): FollowRequest {
   }
 }
 
-/** Partial results, and how far the work is. @param parts JSON texts */
+/**
+ * Partial results, and how far the work is.
+ * @param parts JSON texts
+ */
 export function encodeParts(
   u: string,
   parts: readonly string[],

@@ -1,8 +1,10 @@
 /**
- * The most frequent frames between clients and nodes: a call of one function with positional arguments, and its result.
+ * The most frequent frames between clients and nodes: a call of one function with positional
+ * arguments, and its result.
  *
- * This package always prints them in the same layout. So the text around the value is compared, and only the value is parsed. A frame with another
- * layout may be just as valid: it is left to the general readers. A test compares the results of both ways.
+ * This package always prints them in the same layout. So the text around the value is compared, and
+ * only the value is parsed. A frame with another layout may be just as valid: it is left to the
+ * general readers. A test compares the results of both ways.
  */
 import { copiedText } from '../../base/index.ts'
 import { nestsDeeper } from '../codec/carried-text.ts'
@@ -22,7 +24,10 @@ export interface PlainResult {
   readonly r: { readonly [CALL_LABEL]: unknown }
 }
 
-/** The id is cut out of the frame, and keeps the frame alive. In a longer frame the envelope hardly counts. */
+/**
+ * The id is cut out of the frame, and keeps the frame alive. In a longer frame the envelope hardly
+ * counts.
+ */
 const CHARACTERS_MAX = 2048
 const ULID_CHARACTERS = 26
 
@@ -43,7 +48,10 @@ const RESULT_TAIL_CHARACTERS =
   ULID_CHARACTERS +
   '","intermediate_results":[],"execution_summary":null}'.length
 
-/** Successive calls often name one function. They share its name, which then needs no copy and no new hash. */
+/**
+ * Successive calls often name one function. They share its name, which then needs no copy and no
+ * new hash.
+ */
 let lastFun = ''
 
 /** @param argsText a JSON array that is not empty */
@@ -85,7 +93,10 @@ function valueStart(text: string, head: RegExp, tail: RegExp, end: number): numb
   return head.test(text) && tail.test(text) ? head.lastIndex : undefined
 }
 
-/** Undefined: the text between head and tail is not one value, so the frame has further members or is invalid. */
+/**
+ * Undefined: the text between head and tail is not one value, so the frame has further members or
+ * is invalid.
+ */
 function parsed(parse: (text: string) => unknown, text: string): unknown {
   try {
     return parse(text)

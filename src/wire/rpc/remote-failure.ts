@@ -1,6 +1,7 @@
 /**
- * A command that failed on another node, or could not be sent there, has its failure as *value*: the protocol has no other place for it. This file
- * turns such a value into the error that it describes.
+ * A command that failed on another node, or could not be sent there, has its failure as *value*:
+ * the protocol has no other place for it. This file turns such a value into the error that it
+ * describes.
  */
 import { RPC_CODES, RpcError, type RpcErrorObject } from '../errors.ts'
 import { schemaErrorIn } from '../schema-error.ts'
@@ -10,13 +11,18 @@ interface Failure {
   readonly command?: unknown
   readonly error_type?: unknown
   readonly reason?: unknown
-  /** As the function's own node would have answered it; nodes of the Python implementation leave these out. */
+  /**
+   * As the function's own node would have answered it; nodes of the Python implementation leave
+   * these out.
+   */
   readonly code?: unknown
   readonly message?: unknown
   readonly details?: unknown
 }
 
-/** How the details begin when a node refuses a request because it is about to end: nothing has run. */
+/**
+ * How the details begin when a node refuses a request because it is about to end: nothing has run.
+ */
 export const NODE_STOPPING = 'OverloadedError: the node is stopping'
 
 /** Prefix of the fabric's own failures. */
@@ -44,7 +50,10 @@ export function remoteFailure(value: unknown): RpcErrorObject | undefined {
   return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details: value }
 }
 
-/** The failure in one line: an answered error with its cause, which is in the details, or in the explanation of a function that was not found. */
+/**
+ * The failure in one line: an answered error with its cause, which is in the details, or in the
+ * explanation of a function that was not found.
+ */
 export function messageWithCause({ code, details, explanation, message }: RpcErrorObject): string {
   const cause = GENERAL.has(code) ? causeIn(details) : ''
   const text = cause.startsWith(message) || cause === '' ? cause || message : `${message}: ${cause}`
@@ -54,7 +63,10 @@ export function messageWithCause({ code, details, explanation, message }: RpcErr
     : text
 }
 
-/** Codes whose message is the same for every cause. All others belong to functions, with their own messages. */
+/**
+ * Codes whose message is the same for every cause. All others belong to functions, with their own
+ * messages.
+ */
 const GENERAL: ReadonlySet<number> = new Set(Object.values(RPC_CODES))
 
 function causeIn(details: unknown): string {

@@ -1,4 +1,7 @@
-/** The client's half of RPC: requests as text, responses as values. Knows no validator, so that it also runs in a browser. */
+/**
+ * The client's half of RPC: requests as text, responses as values. Knows no validator, so that it
+ * also runs in a browser.
+ */
 import type { TraceContext } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
 import { traceMembers } from '../trace-context.ts'
@@ -41,7 +44,8 @@ interface FrameInit extends RequestInit {
 }
 
 /**
- * The request frame. Members with their default value are left out, as the protocol allows: the frame of a plain call is a third shorter.
+ * The request frame. Members with their default value are left out, as the protocol allows: the
+ * frame of a plain call is a third shorter.
  * @throws EncodingError for an argument without a JSON form
  */
 export function encodeRpcRequest(

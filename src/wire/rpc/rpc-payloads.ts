@@ -37,7 +37,10 @@ const fabricRpcResponse = t.record({
 })
 export type FabricRpcResponse = t.RecordOf<typeof fabricRpcResponse>
 
-/** The requester has stopped waiting, and the node that runs the request may stop. Only sent to nodes that announce `roles/1`. */
+/**
+ * The requester has stopped waiting, and the node that runs the request may stop. Only sent to
+ * nodes that announce `roles/1`.
+ */
 const fabricRpcCancel = t.record({
   kind: t.literal('rpc-cancel'),
   request_id: t.id,
@@ -52,7 +55,10 @@ export const rpcPayloads = payloadCodec({
   'rpc-cancel': fabricRpcCancel,
 })
 
-/** The command of a request for the executor. An argument is a value, or {@link RawJson} where only its text is faithful. */
+/**
+ * The command of a request for the executor. An argument is a value, or {@link RawJson} where only
+ * its text is faithful.
+ */
 export function commandOf(request: FabricRpcRequest): Command {
   return {
     name: request.command,

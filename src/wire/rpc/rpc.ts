@@ -1,8 +1,9 @@
 /**
  * `rpc` requests and their responses.
  *
- * A request is parsed and validated once; a value of `args` or `kwargs` whose lexemes a round trip would change arrives as {@link RawJson}.
- * Responses are assembled from text, since every result is encoded exactly once.
+ * A request is parsed and validated once; a value of `args` or `kwargs` whose lexemes a round trip
+ * would change arrives as {@link RawJson}. Responses are assembled from text, since every result is
+ * encoded exactly once.
  */
 import { Type } from 'typebox'
 import type { TraceContext } from '../../base/index.ts'
@@ -39,8 +40,8 @@ export interface RpcRequest {
   readonly include_execution_summary: boolean
   readonly debug_mode: boolean
   /**
-   * A command that fails on another node fails the request, and no other command gets its failure for a result. Only nodes of this implementation
-   * know it.
+   * A command that fails on another node fails the request, and no other command gets its failure
+   * for a result. Only nodes of this implementation know it.
    */
   readonly raise_remote_failures?: boolean
   /** The caller's trace context. */
@@ -199,7 +200,9 @@ export function encodeSingleResult(u: string, name: string, resultText: string):
   return `{"r":{${quoted(name)}:${resultText}},"error":null,"u":${quoted(u)}${NO_EXTRAS}`
 }
 
-/** Response with the results of the last level, and the further parts that the request asked for. */
+/**
+ * Response with the results of the last level, and the further parts that the request asked for.
+ */
 export function encodeRpcResponse(
   u: string,
   results: ReadonlyMap<string, string>,

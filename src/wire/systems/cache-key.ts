@@ -1,4 +1,6 @@
-/** Keys of the cache as people write them. Knows no validator, so that it also runs in a browser. */
+/**
+ * Keys of the cache as people write them. Knows no validator, so that it also runs in a browser.
+ */
 
 export const CACHE_KEY_VERSION_DEFAULT = 'v1.0.0'
 
@@ -10,8 +12,9 @@ export interface CacheKeyParts {
 }
 
 /**
- * Reads `quotes:eurusd`, or with a version `quotes:eurusd:v2`. The namespace ends at the first colon; the identifier may contain others. Without any
- * colon the namespace is empty, which no entry has.
+ * Reads `quotes:eurusd`, or with a version `quotes:eurusd:v2`. The namespace ends at the first
+ * colon; the identifier may contain others. Without any colon the namespace is empty, which no
+ * entry has.
  */
 export function cacheKeyParts(text: string): CacheKeyParts {
   const first = text.indexOf(':')

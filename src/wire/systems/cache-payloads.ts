@@ -20,7 +20,10 @@ export type CacheOperationMessage = t.RecordOf<typeof cacheOperationMessage>
 const addressed = { request_id: t.id, reply_to: t.text(''), target_node: t.textOrNull }
 const answered = { request_id: t.id, reply_to: t.text(''), responder: t.text('') }
 
-/** Recent changes by the time of writing, in slots: nodes whose sums are equal know the same ones. Both ends of the range belong to it. */
+/**
+ * Recent changes by the time of writing, in slots: nodes whose sums are equal know the same ones.
+ * Both ends of the range belong to it.
+ */
 const cacheChangeSums = t.record({ from_slot: t.int(), to_slot: t.int(), sums: t.mapOf(t.text()) })
 export type CacheChangeSums = t.RecordOf<typeof cacheChangeSums>
 /** One hash for all of these sums. */

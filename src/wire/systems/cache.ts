@@ -1,5 +1,6 @@
 /**
- * Shapes of the cache: keys, metadata and entries as they travel between nodes, and the `cache-request` family that clients speak.
+ * Shapes of the cache: keys, metadata and entries as they travel between nodes, and the
+ * `cache-request` family that clients speak.
  *
  * Values are passed on unread.
  */
@@ -64,11 +65,17 @@ export const cacheOperation = t.record({
   ttl_hops: t.int(5),
   value: t.raw('null'),
   metadata: t.nullable(cacheMetadata),
-  /** First 16 hex digits of SHA-256 over the canonical text of the value; empty when the sender does not know it. */
+  /**
+   * First 16 hex digits of SHA-256 over the canonical text of the value; empty when the sender does
+   * not know it.
+   */
   value_hash: t.text(''),
   invalidation_pattern: t.text(''),
   consistency_level: t.oneOf(CONSISTENCY_LEVELS, 'eventual'),
-  /** How long ago the value was written, since clocks differ. Nodes of the Python implementation leave it out. */
+  /**
+   * How long ago the value was written, since clocks differ. Nodes of the Python implementation
+   * leave it out.
+   */
   age_seconds: t.omittable(t.float()),
 })
 export type CacheOperation = t.RecordOf<typeof cacheOperation>
@@ -95,7 +102,10 @@ export const cacheDigest = t.record({
 })
 export type CacheDigest = t.RecordOf<typeof cacheDigest>
 
-/** That an entry was written or deleted, or that entries were invalidated by a pattern: whatever is older is out of date. */
+/**
+ * That an entry was written or deleted, or that entries were invalidated by a pattern: whatever is
+ * older is out of date.
+ */
 export const cacheChange = t.record({
   key: cacheKey,
   /** Empty: it is about the key alone. */
@@ -204,7 +214,10 @@ export type CacheRequest = t.RecordOf<typeof cacheRequest>
 
 const CACHE_STATUSES = ['hit', 'miss', 'error', 'partial', 'timeout', 'conflict'] as const
 
-/** An entry as clients see it: metadata flattened into it, dependencies as `namespace:identifier:version`. */
+/**
+ * An entry as clients see it: metadata flattened into it, dependencies as
+ * `namespace:identifier:version`.
+ */
 const cacheResponseEntry = t.record({
   key: cacheKey,
   value: t.raw('null'),
@@ -249,7 +262,10 @@ export const cacheAnalytics = t.record({
 })
 export type CacheAnalytics = t.RecordOf<typeof cacheAnalytics>
 
-/** `pattern` is another word for `invalidation_pattern`. @throws FrameError */
+/**
+ * `pattern` is another word for `invalidation_pattern`.
+ * @throws FrameError
+ */
 export function decodeCacheRequest(
   parsed: Readonly<Record<string, unknown>>,
   frameText: string,
@@ -263,7 +279,8 @@ export function decodeCacheRequest(
 }
 
 /**
- * A value out of a frame as a cache keeps it: readable for every receiver, and a copy, since a slice would keep the whole frame.
+ * A value out of a frame as a cache keeps it: readable for every receiver, and a copy, since a
+ * slice would keep the whole frame.
  * @param where its path in the frame
  * @throws FrameError for numbers and nesting that not every receiver can read
  */

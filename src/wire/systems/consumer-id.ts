@@ -1,6 +1,7 @@
 /**
- * Names of queue consumers. A client puts its program, process and machine into the id under which it asks for messages, so that every node and
- * every dead letter can name it: `consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3`. To nodes it is an id like any other.
+ * Names of queue consumers. A client puts its program, process and machine into the id under which
+ * it asks for messages, so that every node and every dead letter can name it:
+ * `consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3`. To nodes it is an id like any other.
  */
 
 /** A running program, as its machine knows it. */
@@ -24,7 +25,10 @@ export function consumerId(unique: string, name: ProgramName | undefined): strin
   return `consumer_${unique}/${program.slice(0, CHARACTERS_MAX)}/${pid}@${host.slice(0, CHARACTERS_MAX)}`
 }
 
-/** Whether it is a client that extends the time of its messages while it works, three times in each visibility timeout. */
+/**
+ * Whether it is a client that extends the time of its messages while it works, three times in each
+ * visibility timeout.
+ */
 export function extendsMessages(consumer: string): boolean {
   return OF_CLIENT.test(consumer)
 }

@@ -1,10 +1,14 @@
 /**
- * Why the members of a coordination group could not do what was asked. Nodes throw these errors, and send them as a line of text like all others:
- * `coordinationError` makes the same class of it again, so that programs catch one class wherever they run.
+ * Why the members of a coordination group could not do what was asked. Nodes throw these errors,
+ * and send them as a line of text like all others: `coordinationError` makes the same class of it
+ * again, so that programs catch one class wherever they run.
  */
 import { MpregError } from '../errors.ts'
 
-/** Nobody leads, because fewer than a majority of the members can reach one another. Nothing was done. */
+/**
+ * Nobody leads, because fewer than a majority of the members can reach one another. Nothing was
+ * done.
+ */
 export class NoMajorityError extends MpregError {
   override readonly name = 'NoMajorityError'
   readonly code = 'no_majority'
@@ -17,7 +21,10 @@ export class NoMajorityError extends MpregError {
   }
 }
 
-/** The answer was not there in time, or the leader changed. The change may have been made, or may still be. */
+/**
+ * The answer was not there in time, or the leader changed. The change may have been made, or may
+ * still be.
+ */
 export class OutcomeUnknownError extends MpregError {
   override readonly name = 'OutcomeUnknownError'
   readonly code = 'outcome_unknown'
@@ -29,7 +36,10 @@ export class CoordinationInputError extends MpregError {
   readonly code = 'invalid_coordination_input'
 }
 
-/** Changes that a watch asks for are not kept any more: read the present values, and watch from their revision on. */
+/**
+ * Changes that a watch asks for are not kept any more: read the present values, and watch from
+ * their revision on.
+ */
 export class HistoryGoneError extends MpregError {
   override readonly name = 'HistoryGoneError'
   readonly code = 'history_gone'
@@ -50,7 +60,10 @@ const CLASSES = {
 }
 const PATTERN = new RegExp(`\\b(${Object.keys(CLASSES).join('|')}): (.*)`, 's')
 
-/** @param error as another node answered it. @returns undefined: it is none of these */
+/**
+ * @param error as another node answered it.
+ * @returns undefined: it is none of these
+ */
 export function coordinationError(error: unknown): MpregError | undefined {
   if (Object.values(CLASSES).some((known) => error instanceof known)) return error as MpregError
   const found = PATTERN.exec(error instanceof Error ? error.message : '')

@@ -1,6 +1,7 @@
 /**
- * Discovery queries as clients send them: one optional object, whose fields are loosely typed. Scopes are checked, a scalar counts as a list of
- * one, and pages are selected by a token with offset and limit.
+ * Discovery queries as clients send them: one optional object, whose fields are loosely typed.
+ * Scopes are checked, a scalar counts as a list of one, and pages are selected by a token with
+ * offset and limit.
  */
 
 import { MpregError } from '../errors.ts'
@@ -8,13 +9,19 @@ import { SCOPES, type Scope } from '../fabric/catalog.ts'
 
 export type QueryFields = Readonly<Record<string, unknown>>
 
-/** An invalid field of a query. It is answered as a failed execution; the name is the one such failures have on the wire. */
+/**
+ * An invalid field of a query. It is answered as a failed execution; the name is the one such
+ * failures have on the wire.
+ */
 export class QueryError extends MpregError {
   override readonly name = 'ValueError'
   readonly code = 'invalid_query'
 }
 
-/** Undefined when no scope is asked for. @throws QueryError `Unsupported discovery scope: x` */
+/**
+ * Undefined when no scope is asked for.
+ * @throws QueryError `Unsupported discovery scope: x`
+ */
 export function queryScope(value: unknown): Scope | undefined {
   const word = queryText(value).trim().toLowerCase()
   if (word === '') return undefined
@@ -41,7 +48,10 @@ export function queryText(value: unknown): string {
 /** These names are kept, in audits and in counters of viewers. */
 const NAME_CHARACTERS_MAX = 512
 
-/** A name that will be kept. @throws QueryError when it is too long for that */
+/**
+ * A name that will be kept.
+ * @throws QueryError when it is too long for that
+ */
 export function queryName(request: QueryFields, field: string): string {
   const name = queryText(request[field])
   if (name.length <= NAME_CHARACTERS_MAX) return name
@@ -53,7 +63,10 @@ export function queryList(value: unknown): string[] {
   return (Array.isArray(value) ? value : [value]).map(String)
 }
 
-/** Undefined when it is not given. @throws QueryError for what is neither true nor false */
+/**
+ * Undefined when it is not given.
+ * @throws QueryError for what is neither true nor false
+ */
 export function queryFlag(request: QueryFields, field: string): boolean | undefined {
   const value = request[field]
   if (value === undefined || value === null) return undefined
@@ -72,7 +85,10 @@ export interface Page<T> {
   readonly next_page_token?: string
 }
 
-/** One page of a list. An explicit `limit` wins over the one the token carries; an invalid token means the start. */
+/**
+ * One page of a list. An explicit `limit` wins over the one the token carries; an invalid token
+ * means the start.
+ */
 export function pageOf<T>(list: readonly T[], request: QueryFields): Page<T> {
   const token = /^(\d+):(\d+)$/.exec(queryText(request.page_token).trim())
   const [, offset = 0, kept = PAGE_LIMIT_DEFAULT] = token?.map(Number) ?? []

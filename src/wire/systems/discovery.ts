@@ -1,7 +1,8 @@
 /**
  * Namespaces, and the records about who may see them.
  *
- * A namespace is a dotted name; a filter or a rule for `svc` covers `svc` and everything below it, but not `svc2`.
+ * A namespace is a dotted name; a filter or a rule for `svc` covers `svc` and everything below it,
+ * but not `svc2`.
  */
 
 import * as t from '../codec/fields.ts'
@@ -40,7 +41,8 @@ function many<T>(element: t.Field<T>): t.Field<readonly T[]> {
 }
 
 /**
- * Names that restrict something: a list, or a single name. Without names there is no restriction, so an invalid name must not be read as no name.
+ * Names that restrict something: a list, or a single name. Without names there is no restriction,
+ * so an invalid name must not be read as no name.
  */
 const names: t.RecordField<readonly string[]> = {
   ...t.textSet,

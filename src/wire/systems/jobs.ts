@@ -1,13 +1,20 @@
-/** Jobs: messages of a queue whose outcome the queue keeps. The `queue_job_*` functions take and return these records. */
+/**
+ * Jobs: messages of a queue whose outcome the queue keeps. The `queue_job_*` functions take and
+ * return these records.
+ */
 import type { RawJson } from '../codec/json.ts'
 
 /**
- * The header that makes a message a job. Its value is a JSON list: the results of the jobs that it waited for. As a header, it passes unchanged
- * through nodes and storage of releases that know no jobs.
+ * The header that makes a message a job. Its value is a JSON list: the results of the jobs that it
+ * waited for. As a header, it passes unchanged through nodes and storage of releases that know no
+ * jobs.
  */
 export const JOB_HEADER = 'x-mpreg-job'
 
-/** Of a result as JSON. At three bytes a character it still fits the narrowest link, that to a Python node. */
+/**
+ * Of a result as JSON. At three bytes a character it still fits the narrowest link, that to a
+ * Python node.
+ */
 export const JOB_RESULT_CHARACTERS_MAX = 250_000
 
 /** Progress reports that a job keeps for senders that follow it. */

@@ -1,4 +1,7 @@
-/** A message of a queue with its options: as it waits, as its consumer gets it, and as a dead letter. */
+/**
+ * A message of a queue with its options: as it waits, as its consumer gets it, and as a dead
+ * letter.
+ */
 import type { RawJson } from '../codec/json.ts'
 import type {
   DeadLetterReason,
@@ -29,7 +32,10 @@ export interface QueueMessage {
 
 /** A message as a consumer gets it. */
 export interface ReceivedQueueMessage extends QueueMessage {
-  /** 1 for the first delivery. An acknowledgement may name it, so that a late one does not count for a later delivery. */
+  /**
+   * 1 for the first delivery. An acknowledgement may name it, so that a late one does not count for
+   * a later delivery.
+   */
   readonly attempt: number
 }
 

@@ -1,6 +1,7 @@
 /**
- * Queue records: the options of a queue, its counters and the outcome of a send. The `queue_*` functions of a node take and return these records,
- * and the code of queues uses them itself. Clients in browsers read them too, so this file imports no validators.
+ * Queue records: the options of a queue, its counters and the outcome of a send. The `queue_*`
+ * functions of a node take and return these records, and the code of queues uses them itself.
+ * Clients in browsers read them too, so this file imports no validators.
  */
 
 export const QUEUE_TYPES = ['fifo', 'priority', 'delay'] as const
@@ -30,15 +31,18 @@ export interface QueueConfig {
   /** Wait before the first redelivery, doubled for each further one, with jitter; 0: none. */
   readonly retry_backoff_seconds: number
   readonly retry_backoff_max_seconds: number
-  /** A message without subscribers waits for a consumer; false: it becomes a dead letter at once. */
+  /**
+   * A message without subscribers waits for a consumer; false: it becomes a dead letter at once.
+   */
   readonly hold_without_subscribers: boolean
   /** Deliveries that may wait for acknowledgement; then deliveries pause. */
   readonly max_in_flight: number
   /** Deliveries are spread out so that there are no more; null: as many as consumers take. */
   readonly max_deliveries_per_second: number | null
   /**
-   * The queue serves the `fair_key`s of its messages in turn, one delivery each; messages without one share a key. Priorities and `order_key` order the
-   * messages within a key. Either limit for each key implies it.
+   * The queue serves the `fair_key`s of its messages in turn, one delivery each; messages without
+   * one share a key. Priorities and `order_key` order the messages within a key. Either limit for
+   * each key implies it.
    */
   readonly fair_share?: boolean | undefined
   /** As `max_in_flight`, for each `fair_key`; null or absent: no limit. */
@@ -50,7 +54,10 @@ export interface QueueConfig {
 export interface QueueSendResult {
   readonly success: boolean
   readonly message_id: string
-  /** The cluster a message was enqueued in, or sent to; where it is handed out at once (`fire_and_forget` on the queue's node) its subscribers. */
+  /**
+   * The cluster a message was enqueued in, or sent to; where it is handed out at once
+   * (`fire_and_forget` on the queue's node) its subscribers.
+   */
   readonly delivered_to: readonly string[]
   readonly failed_deliveries: readonly string[]
   readonly error_message: string | null
@@ -141,7 +148,10 @@ export interface QueueProgress {
   readonly reported_at: number
 }
 
-/** Which of the queues with a topic pattern get what is published there: all, or one of those that share the pattern and the strategy. */
+/**
+ * Which of the queues with a topic pattern get what is published there: all, or one of those that
+ * share the pattern and the strategy.
+ */
 export type RouteStrategy =
   | 'fanout_all'
   | 'round_robin'

@@ -1,7 +1,9 @@
 /**
- * The messages that discovery publishes: service summaries on `mpreg.discovery.summary…`, changes of the catalog on `mpreg.discovery.delta…`.
+ * The messages that discovery publishes: service summaries on `mpreg.discovery.summary…`, changes
+ * of the catalog on `mpreg.discovery.delta…`.
  *
- * A summary describes one function in one cluster: how many nodes serve it, where, and how well. It names no nodes.
+ * A summary describes one function in one cluster: how many nodes serve it, where, and how well. It
+ * names no nodes.
  */
 
 import * as t from '../codec/fields.ts'
@@ -92,7 +94,11 @@ export const catalogDeltaMessage = t.record({
 })
 export type CatalogDeltaMessage = t.RecordOf<typeof catalogDeltaMessage>
 
-/** What a message on one of these topics holds. @param now Unix seconds. @throws FrameError */
+/**
+ * What a message on one of these topics holds.
+ * @param now Unix seconds.
+ * @throws FrameError
+ */
 export function readPayload<T>(payload: t.Field<T>, { text }: Message, now: number): T {
   return t.readMember(payload, JSON.parse(text), 'payload', { text, now, dropped: [] })
 }

@@ -4,7 +4,10 @@ it('computes forever', () => {
   spinForever()
 })
 
-/** Blocks the event loop all the time, and uses a third of a processor: other tests run beside this one. */
+/**
+ * Blocks the event loop all the time, and uses a third of a processor: other tests run beside this
+ * one.
+ */
 function spinForever(): void {
   const cell = new Int32Array(new SharedArrayBuffer(4))
   for (let n = 1; n > 0; n = (n * 7) % 1_000_003) if (n === 1) Atomics.wait(cell, 0, 0, 8)

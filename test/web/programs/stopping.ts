@@ -1,4 +1,7 @@
-/** A program with one of each part that `stopOnSignals` ends. It prints each step. Its argument chooses what is special. */
+/**
+ * A program with one of each part that `stopOnSignals` ends. It prints each step. Its argument
+ * chooses what is special.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

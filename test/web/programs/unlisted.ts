@@ -1,4 +1,7 @@
-/** A program that names none of its parts to `stopOnSignals`. Its argument chooses what it has besides the node. */
+/**
+ * A program that names none of its parts to `stopOnSignals`. Its argument chooses what it has
+ * besides the node.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createNode } from '../../../src/node/index.ts'

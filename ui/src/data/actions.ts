@@ -27,7 +27,10 @@ export function canActOn(subject: string): boolean {
   return actions.value.some((one) => one.subject === subject)
 }
 
-/** Those that fit the state of a thing. @param thing as its own path answers it */
+/**
+ * Those that fit the state of a thing.
+ * @param thing as its own path answers it
+ */
 export function actionsOn(subject: string, thing: object): readonly OfferedAction[] {
   return actions.value.filter(({ offered_when: when, subject: kind }) => {
     if (kind !== subject) return false
@@ -59,7 +62,10 @@ export interface OrderDetails {
   readonly key: string
 }
 
-/** What would be done. @throws Refusal, Silence */
+/**
+ * What would be done.
+ * @throws Refusal, Silence
+ */
 export function preview(order: Order, signal: AbortSignal, force = false): Promise<ActionAnswer> {
   return send(order, { query: { dry_run: 'true' }, signal }, { force })
 }

@@ -1,4 +1,7 @@
-/** What a page asks for besides the common knowledge: asked when it opens, and again every few seconds while somebody looks. */
+/**
+ * What a page asks for besides the common knowledge: asked when it opens, and again every few
+ * seconds while somebody looks.
+ */
 import { type ReadonlySignal, type Signal, useComputed, useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { SystemRow } from '../../../src/wire/monitoring/management.ts'
@@ -21,7 +24,10 @@ export interface Answered<T> {
 
 const EVERY_MS = 2_000
 
-/** The rows of a table that a system declares. @template Row with its columns */
+/**
+ * The rows of a table that a system declares.
+ * @template Row with its columns
+ */
 export function useSystemList<Row extends SystemRow>(
   type: string,
   everyMs: number,
@@ -64,7 +70,8 @@ function poll<P extends ManagementPath>(
 ): () => void {
   const stop = new AbortController()
   let timer: ReturnType<typeof setTimeout> | undefined
-  // The answer to the question before this one stays until there is a new one: a page that flashes at each letter of a filter can not be read.
+  // The answer to the question before this one stays until there is a new one: a page that flashes
+  // at each letter of a filter can not be read.
   let isAnswered = false
   const isIdle = (): boolean =>
     document.hidden || (isAnswered && (isPaused.peek() || connection.peek().state !== 'live'))

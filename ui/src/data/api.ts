@@ -1,4 +1,6 @@
-/** Questions to the node that serves this page. The session is a cookie, so no token is held here. */
+/**
+ * Questions to the node that serves this page. The session is a cookie, so no token is held here.
+ */
 import type {
   ManagementAnswer,
   ManagementError,
@@ -54,7 +56,10 @@ export function ask<P extends ManagementPath>(
 
 let csrfToken: string | null = null
 
-/** Changes something. @throws Refusal, Silence */
+/**
+ * Changes something.
+ * @throws Refusal, Silence
+ */
 export function command<P extends ManagementPath>(
   path: P,
   question: Question = {},
@@ -63,7 +68,10 @@ export function command<P extends ManagementPath>(
   return send('POST', path, question, body) as Promise<ManagementAnswer<P>>
 }
 
-/** Ends the session: its cookie is of no use any more. @throws Refusal, Silence */
+/**
+ * Ends the session: its cookie is of no use any more.
+ * @throws Refusal, Silence
+ */
 export async function signOut(): Promise<void> {
   await send('DELETE', '/session', {}, {})
 }
@@ -96,7 +104,8 @@ async function send(
       method,
       credentials: 'same-origin',
       signal: signal === undefined ? patience : AbortSignal.any([signal, patience]),
-      // A question has no headers of its own, so that it is the one that index.html has asked already.
+      // A question has no headers of its own, so that it is the one that index.html has asked
+      // already.
       ...(body !== undefined && {
         headers: {
           'Content-Type': 'application/json',

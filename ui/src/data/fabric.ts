@@ -1,6 +1,6 @@
 /**
- * What this page knows of the fabric. Each node is a signal of its own: a number that changes touches the places that show it and nothing else.
- * live.ts fills it; everything else reads.
+ * What this page knows of the fabric. Each node is a signal of its own: a number that changes
+ * touches the places that show it and nothing else. live.ts fills it; everything else reads.
  */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 import type {
@@ -36,11 +36,15 @@ export const clusters = signal<readonly ClusterRow[]>([])
 export const edges = signal<readonly ClusterEdge[]>([])
 /** What further systems of the nodes show; undefined until the node asked has said so. */
 export const systems = signal<readonly SystemPage[] | undefined>()
-/** Unix seconds by the clock of the node that is asked. It stands still while the page is paused. */
+/**
+ * Unix seconds by the clock of the node that is asked. It stands still while the page is paused.
+ */
 export const now = signal(Date.now() / 1000)
 
 const rows = new Map<string, Signal<NodeRow>>()
-/** Rises when nodes come, go or change their status: lists and counts depend on it, numbers do not. */
+/**
+ * Rises when nodes come, go or change their status: lists and counts depend on it, numbers do not.
+ */
 const membership = signal(0)
 
 export const nodes: ReadonlySignal<readonly Signal<NodeRow>[]> = computed(() => {
@@ -157,7 +161,10 @@ export function problemsOf(kind: Subject['kind'], id: string): readonly Problem[
 /** Faults: what is only for information makes nothing unhealthy. */
 export const faults = computed(() => problems.value.filter(({ severity }) => severity !== 'info'))
 
-/** Faults that are no planned work, and that nobody has taken notice of: what still waits for somebody. */
+/**
+ * Faults that are no planned work, and that nobody has taken notice of: what still waits for
+ * somebody.
+ */
 export const openFaults = computed(() =>
   faults.value.filter(
     ({ acknowledged, silenced }) => acknowledged === null && silenced === undefined,

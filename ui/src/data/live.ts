@@ -1,8 +1,9 @@
 /**
  * Keeps the fabric of this page up to date: everything once, then one stream of events a window.
  *
- * A hidden window closes its stream, since browsers allow few to a host, and resumes where it was. A pause collects what comes and applies it on
- * "Go on". A node that is frozen keeps its connections open, so after a few seconds of silence the page asks whether it still answers.
+ * A hidden window closes its stream, since browsers allow few to a host, and resumes where it was.
+ * A pause collects what comes and applies it on "Go on". A node that is frozen keeps its
+ * connections open, so after a few seconds of silence the page asks whether it still answers.
  */
 import { batch, signal } from '@preact/signals'
 import type {
@@ -100,7 +101,8 @@ export function togglePause(): void {
 export async function connect(): Promise<void> {
   closeStream()
   try {
-    // Events that come between are applied to what is read here: each carries the whole of what it changes.
+    // Events that come between are applied to what is read here: each carries the whole of what it
+    // changes.
     await Promise.all([readWho(), lastEventId === '' ? readAll() : undefined])
     heard()
     if (!document.hidden) openStream()
@@ -155,7 +157,8 @@ function openStream(): void {
   for (const type of TYPES) {
     opened.addEventListener(type, ({ data, lastEventId: id }: MessageEvent<string>) => {
       heard()
-      // A browser that reconnects by itself gets nothing twice, one that this page reconnects might.
+      // A browser that reconnects by itself gets nothing twice, one that this page reconnects
+      // might.
       if (id !== '' && id <= lastEventId) return
       if (id !== '') lastEventId = id
       const event = JSON.parse(data) as ManagementEvent
@@ -166,7 +169,8 @@ function openStream(): void {
   }
   opened.addEventListener('error', () => {
     if (stream !== opened) return
-    // The browser tries again by itself, unless the stream was refused: then this page does, but not at once.
+    // The browser tries again by itself, unless the stream was refused: then this page does, but
+    // not at once.
     if (opened.readyState !== EventSource.CLOSED) void probe()
     else setTimeout(() => stream === opened && probe(), RETRY_MS)
   })

@@ -1,4 +1,7 @@
-/** Draws the map. A line bends around clusters that it does not pass through; the chosen route is drawn above all else. */
+/**
+ * Draws the map. A line bends around clusters that it does not pass through; the chosen route is
+ * drawn above all else.
+ */
 import type {
   ClusterEdge,
   ClusterRow,
@@ -19,7 +22,10 @@ export interface Shown {
   readonly pointed: string | undefined
 }
 
-/** Above this number lines are fainter, and only those of the pointed cluster, and the route, are drawn in full. */
+/**
+ * Above this number lines are fainter, and only those of the pointed cluster, and the route, are
+ * drawn in full.
+ */
 const CLEAR_LINKS_MAX = 60
 /** How far a line may bend, as a part of its length. */
 const BENDS = [0, 0.18, -0.18, 0.34, -0.34, 0.52, -0.52]
@@ -120,7 +126,10 @@ function line(pen: Pen, scene: Scene, { source_cluster, target_cluster }: Cluste
   pen.on.stroke()
 }
 
-/** The control point of a curve that touches no third large cluster and stays on the map, if there is one. */
+/**
+ * The control point of a curve that touches no third large cluster and stays on the map, if there
+ * is one.
+ */
 function bend(
   { height: mapHeight, width: mapWidth }: Pen,
   { spots }: Scene,
@@ -273,7 +282,10 @@ function gapOf({ isNamed, step }: Spot): number {
   return step > 5 ? 1.5 : 1
 }
 
-/** The colour of a name, by the worst of its nodes. @param wellInk if all of them are well */
+/**
+ * The colour of a name, by the worst of its nodes.
+ * @param wellInk if all of them are well
+ */
 function inkOf(nodes: readonly NodeRow[], wellInk: string): string {
   const unwell = nodes.filter(({ status }) => !isWell(status))
   if (unwell.length === 0) return wellInk

@@ -1,6 +1,7 @@
 /**
- * Where each cluster stands on the map. Links pull, everything else pushes, then each cluster takes the nearest free cell of a grid, so the same
- * fabric looks the same on every screen. Clusters that hang on the same others, and on nothing else, are one block of small ones: 188 shops on three
+ * Where each cluster stands on the map. Links pull, everything else pushes, then each cluster takes
+ * the nearest free cell of a grid, so the same fabric looks the same on every screen. Clusters that
+ * hang on the same others, and on nothing else, are one block of small ones: 188 shops on three
  * hubs are three blocks.
  */
 import {
@@ -75,7 +76,10 @@ export function layOut({ clusters, links }: Fabric): MapLayout {
   return { ...grid, blocks: [...blocks].sort((a, b) => middle(a.hubs) - middle(b.hubs)) }
 }
 
-/** Screens are wider than high: the longest way across lies flat, with the first cluster on the left. */
+/**
+ * Screens are wider than high: the longest way across lies flat, with the first cluster on the
+ * left.
+ */
 function layFlat(bodies: readonly Body[]): void {
   const middle = (pick: (body: Body) => number): number =>
     bodies.reduce((sum, body) => sum + pick(body), 0) / Math.max(1, bodies.length)

@@ -1,4 +1,7 @@
-/** The clusters as a map: a place for each, a square for each node. Loaded with the page of clusters only. */
+/**
+ * The clusters as a map: a place for each, a square for each node. Loaded with the page of clusters
+ * only.
+ */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import { go } from '../address.ts'
@@ -28,7 +31,8 @@ export function FabricMap({ onPick, route }: MapProps) {
     undefined,
   )
 
-  // The map moves only when clusters or links come or go. Their order is that of their names, so that it looks the same on every screen.
+  // The map moves only when clusters or links come or go. Their order is that of their names, so
+  // that it looks the same on every screen.
   const fabric: Fabric = {
     clusters: clusters.value
       .map(({ cluster_id: id, nodes: count }) => ({ id, size: count }))

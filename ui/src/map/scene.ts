@@ -1,7 +1,9 @@
 /**
- * From the grid of the layout to places on a canvas: how large a square is, where each cluster stands, and what is under the pointer.
+ * From the grid of the layout to places on a canvas: how large a square is, where each cluster
+ * stands, and what is under the pointer.
  *
- * Clusters that hang on others alone stand below them, in blocks of small ones. A phone has no room for those: it lists the blocks in words.
+ * Clusters that hang on others alone stand below them, in blocks of small ones. A phone has no room
+ * for those: it lists the blocks in words.
  */
 import type { NodeRow } from '../../../src/wire/monitoring/management.ts'
 import type { MapLayout } from './layout.ts'

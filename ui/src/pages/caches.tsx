@@ -19,7 +19,10 @@ type CacheRow = SystemRow & CacheNumbers
 
 const EVERY_MS = 5_000
 const LINES_EVERY_MS = 30_000
-/** The lines of a node are a question of their own: only the first nodes have them, and only where there is room. */
+/**
+ * The lines of a node are a question of their own: only the first nodes have them, and only where
+ * there is room.
+ */
 const LINES_MAX = 20
 const WIDE = matchMedia('(min-width: 1361px)')
 /** What the cache declares for the charts of its node. */

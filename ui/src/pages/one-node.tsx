@@ -106,7 +106,9 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
   )
 }
 
-/** A node knows at once whether it is drained. What others know of it follows some seconds later. */
+/**
+ * A node knows at once whether it is drained. What others know of it follows some seconds later.
+ */
 function withOwnState(node: NodeDetail): NodeDetail {
   const isDrained = node.drain !== null
   if (!node.answers || isDrained === (node.status === 'drained')) return node
@@ -191,7 +193,10 @@ function lastFacts({ last_report: last }: NodeDetail): readonly (readonly [strin
   return facts.flatMap(([name, value, text]) => (value === null ? [] : [[name, text] as const]))
 }
 
-/** What others saw of a node that is gone: what holds now, which has no time, then the latest. What was seen again and again is one line. */
+/**
+ * What others saw of a node that is gone: what holds now, which has no time, then the latest. What
+ * was seen again and again is one line.
+ */
 function Sightings({ node: { sightings } }: { readonly node: NodeDetail }) {
   const timeOf = ({ at }: Sighting): number => at ?? Number.POSITIVE_INFINITY
   const latest = sightings.toSorted((a, b) => (timeOf(a) === timeOf(b) ? 0 : timeOf(b) - timeOf(a)))
@@ -283,7 +288,10 @@ function WorkName({ cluster, kind, name }: WorkNameProps) {
   )
 }
 
-/** Who else does some work now: a node that is gone does not. @param count of all, of which `nodes` are the first */
+/**
+ * Who else does some work now: a node that is gone does not.
+ * @param count of all, of which `nodes` are the first
+ */
 function Others({
   count,
   isMissed,

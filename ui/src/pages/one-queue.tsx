@@ -146,7 +146,10 @@ function own({
 
 type Consumer = QueueDetail['consumer_list'][number]
 
-/** Whoever holds messages for longer, and acknowledges none, does no work, unless his queue allows more. */
+/**
+ * Whoever holds messages for longer, and acknowledges none, does no work, unless his queue allows
+ * more.
+ */
 const HELD_SECONDS = 60
 
 function Consumers({ queue }: { readonly queue: QueueDetail }) {

@@ -132,7 +132,10 @@ function Counts() {
   )
 }
 
-/** One table, as long as that fills no more than half of the window; else a row for each cluster, and with many clusters one for each region. */
+/**
+ * One table, as long as that fills no more than half of the window; else a row for each cluster,
+ * and with many clusters one for each region.
+ */
 function Members({ rows }: { readonly rows: readonly ClusterRow[] }) {
   if (nodes.value.length * (isNarrow.value ? 46 : 28) > innerHeight / 2) {
     return rows.length > CLUSTERS_MAX && rows.some(({ region }) => region !== null) ? (

@@ -23,7 +23,9 @@ import {
   whole,
 } from '../words.ts'
 
-/** Each line is a question of its own: only the first queues have one, and only where it is seen. */
+/**
+ * Each line is a question of its own: only the first queues have one, and only where it is seen.
+ */
 const LINES_MAX = 20
 const WIDE = matchMedia('(min-width: 1181px)')
 

@@ -1,4 +1,7 @@
-/** A node that others can reach wants a token. It is pasted once and becomes a cookie that no script can read. */
+/**
+ * A node that others can reach wants a token. It is pasted once and becomes a cookie that no script
+ * can read.
+ */
 import { useSignal } from '@preact/signals'
 import { command } from '../data/api.ts'
 import { connect } from '../data/live.ts'

@@ -1,4 +1,7 @@
-/** What a further system of the nodes shows. Its definition says which question the page answers, and with what. */
+/**
+ * What a further system of the nodes shows. Its definition says which question the page answers,
+ * and with what.
+ */
 import type { SystemPage } from '../../../src/wire/monitoring/management.ts'
 import { Filter } from '../parts/filter.tsx'
 import { SystemTables } from '../parts/system-table.tsx'

@@ -52,7 +52,9 @@ export function fieldsOf(action: OfferedAction, preset: object): readonly Action
     }))
 }
 
-/** One that is neither set nor has a default stays as it is at the node: a box could not show that. */
+/**
+ * One that is neither set nor has a default stays as it is at the node: a box could not show that.
+ */
 function choicesOf(member: Member): readonly unknown[] | undefined {
   if (member.type === 'boolean' && member.default === undefined) return [true, false]
   return member.enum ?? member.anyOf?.map((one) => one.const)

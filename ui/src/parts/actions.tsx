@@ -1,4 +1,7 @@
-/** What can be done to the thing that a page is about: a row of buttons, and a dialog that says what will happen before it does. */
+/**
+ * What can be done to the thing that a page is about: a row of buttons, and a dialog that says what
+ * will happen before it does.
+ */
 import { type Signal, useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
@@ -33,7 +36,10 @@ export type Preset = Readonly<Record<string, unknown>>
 interface ActionsProps extends Target {
   /** As its own path answers it: its state decides what is offered. */
   readonly thing: object
-  /** What the page has settled for an action, such as the messages that are ticked; undefined: it is not offered here. Default: nothing. */
+  /**
+   * What the page has settled for an action, such as the messages that are ticked; undefined: it is
+   * not offered here. Default: nothing.
+   */
   readonly preset?: (action: OfferedAction) => Preset | undefined
   /** Buttons look like links: for lists, where there would be many. */
   readonly isQuiet?: boolean

@@ -6,7 +6,10 @@ export interface Alike<T> {
   readonly all: readonly T[]
 }
 
-/** In the order of their first ones. @param rows the latest first */
+/**
+ * In the order of their first ones.
+ * @param rows the latest first
+ */
 export function alike<T>(rows: readonly T[], sayingOf: (row: T) => string): readonly Alike<T>[] {
   return [...Map.groupBy(rows, sayingOf).values()].flatMap((all) => {
     const [latest] = all
@@ -14,7 +17,9 @@ export function alike<T>(rows: readonly T[], sayingOf: (row: T) => string): read
   })
 }
 
-/** A text without what differs between those that say the same: counts, times, and the names in it. */
+/**
+ * A text without what differs between those that say the same: counts, times, and the names in it.
+ */
 export function gist(text: string, names: readonly string[] = []): string {
   return names
     .reduce((rest, name) => (name === '' ? rest : rest.replaceAll(name, '…')), text)

@@ -1,4 +1,7 @@
-/** Around whatever was asked for by itself: what to show while there is no answer, and how old an answer is. */
+/**
+ * Around whatever was asked for by itself: what to show while there is no answer, and how old an
+ * answer is.
+ */
 import type { ComponentChildren } from 'preact'
 import type { Answered } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'

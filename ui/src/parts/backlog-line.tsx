@@ -1,4 +1,7 @@
-/** How many messages waited in a queue, as a small line. All lines share a scale, so that those of calm queues are flat. */
+/**
+ * How many messages waited in a queue, as a small line. All lines share a scale, so that those of
+ * calm queues are flat.
+ */
 import { useAnswer } from '../data/answer.ts'
 import { rangeQuery } from '../range.ts'
 import { knownPart } from './known-part.ts'

@@ -1,4 +1,7 @@
-/** Who was considered for a call or a message, and why each was chosen, passed over or ruled out. A hundred equal reasons are one line. */
+/**
+ * Who was considered for a call or a message, and why each was chosen, passed over or ruled out. A
+ * hundred equal reasons are one line.
+ */
 import type { CandidateGroup } from '../../../src/wire/monitoring/management.ts'
 import { isWell, nodeOf } from '../data/fabric.ts'
 import { counted, named, whole } from '../words.ts'

@@ -1,7 +1,8 @@
 /**
  * One chart. A drag over it chooses that time for the whole page.
  *
- * Lines are drawn in a box of 1000 x 100 that is stretched to its place; only text and marks have a size of their own.
+ * Lines are drawn in a box of 1000 x 100 that is stretched to its place; only text and marks have a
+ * size of their own.
  */
 import type { Signal } from '@preact/signals'
 import type { Problem, Timeline } from '../../../src/wire/monitoring/management.ts'
@@ -152,7 +153,10 @@ function toneOf(value: number | null | undefined, limit: number | undefined): st
   return limit !== undefined && (value ?? 0) >= limit ? 'warn' : undefined
 }
 
-/** Of the critical ones those whose time fits on the axis, between its ends and beside each other. @param at where one stands, px */
+/**
+ * Of the critical ones those whose time fits on the axis, between its ends and beside each other.
+ * @param at where one stands, px
+ */
 function labelled(
   marks: readonly Problem[],
   at: (problem: Problem) => number,

@@ -1,4 +1,7 @@
-/** Small charts on one time axis, with a mark where each problem began. What they show can be read as a table, too. */
+/**
+ * Small charts on one time axis, with a mark where each problem began. What they show can be read
+ * as a table, too.
+ */
 import { useSignal } from '@preact/signals'
 import type { Problem, Timeline } from '../../../src/wire/monitoring/management.ts'
 import { useAnswer } from '../data/answer.ts'

@@ -1,4 +1,7 @@
-/** Who is there, in a fabric of many nodes: a row for each cluster, or for each region, and a square for each node. */
+/**
+ * Who is there, in a fabric of many nodes: a row for each cluster, or for each region, and a square
+ * for each node.
+ */
 import type { ClusterRow, ManagedStatus, NodeRow } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { BADNESS, isWell, nodes, troubledQueues } from '../data/fabric.ts'
@@ -135,7 +138,10 @@ function MemberTable({ first, groups, title }: MemberTableProps) {
   )
 }
 
-/** Of a number of waiting messages, by the worst queue behind it. Where none waits, it is not the number that is wrong. */
+/**
+ * Of a number of waiting messages, by the worst queue behind it. Where none waits, it is not the
+ * number that is wrong.
+ */
 function worstQueueIn(clusters: readonly ClusterRow[]): string {
   const severities = clusters.flatMap(({ cluster_id: cluster, messages_waiting: waiting }) =>
     waiting === 0

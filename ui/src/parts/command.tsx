@@ -1,4 +1,6 @@
-/** Commands that can be copied. They come ready and quoted from the node: no page puts one together. */
+/**
+ * Commands that can be copied. They come ready and quoted from the node: no page puts one together.
+ */
 import { useSignal } from '@preact/signals'
 import { Sentence } from './links.tsx'
 
@@ -17,7 +19,9 @@ export function Commands({ children: commands }: { readonly children: readonly s
 
 interface CommandProps {
   readonly children: string
-  /** Whose machine it is for: a node, or the address of a client. Absent: it does the same on any. */
+  /**
+   * Whose machine it is for: a node, or the address of a client. Absent: it does the same on any.
+   */
   readonly machine?: string | undefined
 }
 

@@ -1,4 +1,7 @@
-/** Messages that a queue has given up: with their errors, and to be sent back, moved or deleted, all of them, those with one error, or those ticked. */
+/**
+ * Messages that a queue has given up: with their errors, and to be sent back, moved or deleted, all
+ * of them, those with one error, or those ticked.
+ */
 import { useSignal } from '@preact/signals'
 import type { QueueDetail } from '../../../src/wire/monitoring/management.ts'
 import type { DeadLetterGroup } from '../../../src/wire/monitoring/management-messages.ts'

@@ -1,4 +1,7 @@
-/** What a node that takes no new work still does: when it is at an end, the node can be stopped without loss. */
+/**
+ * What a node that takes no new work still does: when it is at an end, the node can be stopped
+ * without loss.
+ */
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'

@@ -1,4 +1,7 @@
-/** What was wrong in the last 24 hours, as bars on one time axis: what came first stands out. Problems of one kind share a line. */
+/**
+ * What was wrong in the last 24 hours, as bars on one time axis: what came first stands out.
+ * Problems of one kind share a line.
+ */
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { health, now } from '../data/fabric.ts'
 import { clock, duration, whole } from '../words.ts'
@@ -10,7 +13,8 @@ const HOUR_SECONDS = 3_600
 export function Lanes({ problems }: { readonly problems: readonly Problem[] }) {
   const end = now.value
   if (problems.length === 0) return null
-  // The axis begins with the first of them: those of the last hour would be a hairline at the end of a whole day.
+  // The axis begins with the first of them: those of the last hour would be a hairline at the end
+  // of a whole day.
   const first = Math.min(...problems.map(({ since }) => since))
   const hours = Math.ceil((end - first) / HOUR_SECONDS + 0.1)
   const length = Math.min(DAY_SECONDS, hours * HOUR_SECONDS)

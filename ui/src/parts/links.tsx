@@ -1,4 +1,7 @@
-/** Links to whatever has a page. Names are text of others: they are isolated from the direction of the text around them. */
+/**
+ * Links to whatever has a page. Names are text of others: they are isolated from the direction of
+ * the text around them.
+ */
 import type { ComponentChildren } from 'preact'
 import type { Subject } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
@@ -60,7 +63,10 @@ interface SentenceProps {
   readonly subjects?: readonly Subject[]
 }
 
-/** A sentence in which everything that has a page is a link to it. Nodes have their names there, also where the sentence has their addresses. */
+/**
+ * A sentence in which everything that has a page is a link to it. Nodes have their names there,
+ * also where the sentence has their addresses.
+ */
 export function Sentence({ subjects = [], text }: SentenceProps) {
   const urls = (text.match(NODE_URL) ?? []).filter((url) => nodeOf(url) !== undefined)
   const all = [...subjects, ...urls.map((url): Subject => ({ kind: 'node', id: url, text: url }))]

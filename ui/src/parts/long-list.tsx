@@ -1,10 +1,12 @@
 /**
- * A list of which only the visible rows exist. All rows are equally high, so where one stands follows from its number.
+ * A list of which only the visible rows exist. All rows are equally high, so where one stands
+ * follows from its number.
  *
- * While it scrolls, rows are made by the hundred a second: each is one component, with few elements. A row is drawn again when a signal that its cells
- * read has changed.
+ * While it scrolls, rows are made by the hundred a second: each is one component, with few
+ * elements. A row is drawn again when a signal that its cells read has changed.
  *
- * It is a table that is laid out as blocks: screen readers get its headings, and the number of all rows.
+ * It is a table that is laid out as blocks: screen readers get its headings, and the number of all
+ * rows.
  */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
@@ -94,7 +96,8 @@ export function LongList<T extends object>({
       .filter(({ priority = 1 }) => priority <= priorityMax)
       .map(({ width }, i) => (priorityMax === 1 && i === 0 ? 'minmax(0, 1fr)' : width))
       .join(' ')
-  // Rows that are on the page already are not compared anew while it scrolls: only those that come cost something.
+  // Rows that are on the page already are not compared anew while it scrolls: only those that come
+  // cost something.
   const before =
     drawn.current?.items === items && drawn.current.height === height
       ? drawn.current.rows

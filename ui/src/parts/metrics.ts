@@ -1,4 +1,7 @@
-/** How the numbers of a chart are called and written, and from when on they show that something is wrong. */
+/**
+ * How the numbers of a chart are called and written, and from when on they show that something is
+ * wrong.
+ */
 import type { TimelineMetric } from '../../../src/wire/monitoring/management.ts'
 import { systems } from '../data/fabric.ts'
 import { amount, capitalized, megabytes, percent, plainNumber, visible, whole } from '../words.ts'

@@ -1,4 +1,7 @@
-/** Tells of a critical problem that begins while somebody looks: to screen readers at once, and to whoever looks at another page. */
+/**
+ * Tells of a critical problem that begins while somebody looks: to screen readers at once, and to
+ * whoever looks at another page.
+ */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'

@@ -21,7 +21,9 @@ const MARKS: Readonly<Partial<Record<LogLine['level'], string>>> = {
   CRITICAL: 'crit',
 }
 
-/** What is offered at the top of the page: whether the log was changed is known where its lines are. */
+/**
+ * What is offered at the top of the page: whether the log was changed is known where its lines are.
+ */
 export function onNodeItself({ name }: OfferedAction): Preset | undefined {
   return name === RESTORE ? undefined : {}
 }

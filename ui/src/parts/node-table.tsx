@@ -1,4 +1,7 @@
-/** The list of nodes: the worst first, else by name. The reason stands last, so that a healthy row ends early. */
+/**
+ * The list of nodes: the worst first, else by name. The reason stands last, so that a healthy row
+ * ends early.
+ */
 import type { Signal } from '@preact/signals'
 import { useMemo, useRef } from 'preact/hooks'
 import type { NodeRow } from '../../../src/wire/monitoring/management.ts'
@@ -53,7 +56,10 @@ const SORTS = {
 } as const satisfies Record<string, Sortable>
 type Sort = keyof typeof SORTS
 
-/** From here on a number stands out. It has a colour only where the node is not healthy: the mark says whether something is wrong. */
+/**
+ * From here on a number stands out. It has a colour only where the node is not healthy: the mark
+ * says whether something is wrong.
+ */
 const BANDS: Partial<Record<Sort, readonly [warning: number, critical: number]>> = {
   failed: [1, 5],
   p95: [1_000, 5_000],
@@ -71,7 +77,8 @@ interface NodeTableProps {
 
 export function NodeTable({ isGrouped = false, isWanted }: NodeTableProps) {
   const sort = parameter('sort') ?? ''
-  // Rows keep their places while numbers change: a new order needs a new question, or another member.
+  // Rows keep their places while numbers change: a new order needs a new question, or another
+  // member.
   const listed = nodes.value
   const places = useRef<{ readonly sort: string; readonly of: ReadonlyMap<string, number> }>(
     undefined,
@@ -205,7 +212,10 @@ function reasonOf(
   )
 }
 
-/** How long it is up; for numbers that are no longer fresh, their age. A component of its own, since it changes each second. */
+/**
+ * How long it is up; for numbers that are no longer fresh, their age. A component of its own, since
+ * it changes each second.
+ */
 function Uptime({ row }: { readonly row: Item }) {
   const { observed_at: at, started_at: started, status } = row.value
   // A node whose clock is ahead started in the future.

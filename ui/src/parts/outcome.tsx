@@ -1,4 +1,7 @@
-/** What was done last from this page, with what takes it back. It stays until somebody closes it, or goes to another page. */
+/**
+ * What was done last from this page, with what takes it back. It stays until somebody closes it, or
+ * goes to another page.
+ */
 import { useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { ActionCall } from '../../../src/wire/monitoring/management-actions.ts'

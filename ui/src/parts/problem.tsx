@@ -11,7 +11,10 @@ import { Name, plainly, problemPage, Sentence } from './links.tsx'
 import { Silenced, Silencing } from './silences.tsx'
 import { useStill } from './still.ts'
 
-/** What follows from a problem is listed up to this number where it is one of several things on a page. */
+/**
+ * What follows from a problem is listed up to this number where it is one of several things on a
+ * page.
+ */
 const CONSEQUENCES_MAX = 3
 
 interface ProblemProps {
@@ -33,7 +36,10 @@ interface ProblemListProps {
   readonly children?: ComponentChildren
 }
 
-/** What is wrong with the thing that a page is about; nothing where all is well. What stands below it does not move under the pointer. */
+/**
+ * What is wrong with the thing that a page is about; nothing where all is well. What stands below
+ * it does not move under the pointer.
+ */
 export function ProblemList({ children, detail, isOpen = false, problems }: ProblemListProps) {
   const shown = useStill(problems)
   if (shown.length === 0) return null

@@ -1,4 +1,7 @@
-/** What keeps the messages of a queue from its consumers: limits for each key, and jobs that wait for other jobs. */
+/**
+ * What keeps the messages of a queue from its consumers: limits for each key, and jobs that wait
+ * for other jobs.
+ */
 import type { QueueDetail } from '../../../src/wire/monitoring/management.ts'
 import { counted, named, whole } from '../words.ts'
 import { Name } from './links.tsx'

@@ -1,4 +1,7 @@
-/** Messages of a queue, one by one, to be ticked; and which actions are for those that were ticked, for all of a kind, or for the queue as a whole. */
+/**
+ * Messages of a queue, one by one, to be ticked; and which actions are for those that were ticked,
+ * for all of a kind, or for the queue as a whole.
+ */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import type { QueueDetail } from '../../../src/wire/monitoring/management.ts'
@@ -102,7 +105,10 @@ interface MessageTableProps {
   /** Those that are not listed included. */
   readonly total: number
   readonly heads: readonly [what: string, age: string]
-  /** Above the table. @param ids of those that are ticked */
+  /**
+   * Above the table.
+   * @param ids of those that are ticked
+   */
   readonly children: (ids: readonly string[]) => ComponentChildren
 }
 

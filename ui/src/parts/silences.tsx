@@ -1,4 +1,7 @@
-/** Planned work: what notifies nobody for a time, who said so and why, and the buttons that begin and end it. */
+/**
+ * Planned work: what notifies nobody for a time, who said so and why, and the buttons that begin
+ * and end it.
+ */
 import type { Silence } from '../../../src/wire/monitoring/management-silences.ts'
 import { useAnswer } from '../data/answer.ts'
 import { nameOf, now } from '../data/fabric.ts'

@@ -1,4 +1,7 @@
-/** A square for each node, in their order: where the colour breaks, one is not healthy. Thousands of them are one drawing. */
+/**
+ * A square for each node, in their order: where the colour breaks, one is not healthy. Thousands of
+ * them are one drawing.
+ */
 import type { ManagedStatus } from '../../../src/wire/monitoring/management.ts'
 import { MARK_OF } from './glyph.tsx'
 
@@ -13,7 +16,10 @@ export interface Pitch {
 const STEP_MAX = 12
 const STEP_MIN = 6
 
-/** The largest squares with which the longest row fits on one line; below the smallest ones it takes several. */
+/**
+ * The largest squares with which the longest row fits on one line; below the smallest ones it takes
+ * several.
+ */
 export function pitchFor(count: number, width: number): Pitch {
   const step = Math.max(STEP_MIN, Math.min(STEP_MAX, Math.floor(width / Math.max(1, count))))
   return { step, columns: Math.max(1, Math.floor(width / step)) }

@@ -1,6 +1,7 @@
 /**
- * Nothing moves under the pointer. While somebody points at the page, what is listed keeps its place: a problem that is over stays where it was,
- * and a new one waits until the pointer has gone or rests. A new critical problem is told meanwhile (news.tsx).
+ * Nothing moves under the pointer. While somebody points at the page, what is listed keeps its
+ * place: a problem that is over stays where it was, and a new one waits until the pointer has gone
+ * or rests. A new critical problem is told meanwhile (news.tsx).
  */
 import { signal } from '@preact/signals'
 import { useRef } from 'preact/hooks'

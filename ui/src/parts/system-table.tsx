@@ -1,4 +1,7 @@
-/** What a system shows: its problems, its tables, why something in them is as it is, and its charts. All of it is declared by its definition. */
+/**
+ * What a system shows: its problems, its tables, why something in them is as it is, and its charts.
+ * All of it is declared by its definition.
+ */
 import type { ComponentChildren } from 'preact'
 import type {
   Problem,
@@ -283,7 +286,10 @@ function widthOf(name: string, isNumber: boolean, isTime: boolean): string {
   return name === 'state' ? 'w-state' : ''
 }
 
-/** The class that hides a column where there is no room for it. @param at its place, from 0 */
+/**
+ * The class that hides a column where there is no room for it.
+ * @param at its place, from 0
+ */
 function priorityOf(at: number): string {
   if (at < FEW) return ''
   return at < SOME ? ' p2' : ' p3'
@@ -295,7 +301,10 @@ function contentOf(row: SystemRow, column: string, hasMarks: boolean): unknown {
   return row[column]
 }
 
-/** Names and addresses stay whole. What is too long for that breaks between words, or anywhere where it has none. */
+/**
+ * Names and addresses stay whole. What is too long for that breaks between words, or anywhere where
+ * it has none.
+ */
 function wrapOf(value: unknown): string {
   const text = Array.isArray(value) ? value.join(', ') : value
   if (typeof text !== 'string' || plainly(text).length <= WHOLE_MAX) return ''

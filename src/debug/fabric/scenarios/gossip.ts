@@ -1,6 +1,6 @@
 /**
- * What a fabric at rest costs: messages of gossip, which is for Python nodes, and of the comparison of records, which this version uses. And whether
- * the vector clocks of the nodes agree.
+ * What a fabric at rest costs: messages of gossip, which is for Python nodes, and of the comparison
+ * of records, which this version uses. And whether the vector clocks of the nodes agree.
  */
 import { pairs } from '../../report.ts'
 import { pause, startAll, withFabric } from '../lab.ts'

@@ -1,4 +1,7 @@
-/** Whether nodes leave anything open when they stop: ports, connections, timers. With `--systems`, systems of your own are examined too. */
+/**
+ * Whether nodes leave anything open when they stop: ports, connections, timers. With `--systems`,
+ * systems of your own are examined too.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startAll, withFabric } from '../lab.ts'
 import type { Scenario } from './scenario.ts'

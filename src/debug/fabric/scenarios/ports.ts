@@ -1,4 +1,7 @@
-/** Whether ports are given out once, and given back, when several programs of a machine ask at the same time. */
+/**
+ * Whether ports are given out once, and given back, when several programs of a machine ask at the
+ * same time.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -7,10 +7,16 @@ export const PATH_HOPS_MAX = 50
 
 /** Nodes of one graph; more are refused and counted. */
 export const GRAPH_NODES_MAX = 4_096
-/** Undirected edges of one graph; more are refused and counted. A thousand clusters with sixty links each. */
+/**
+ * Undirected edges of one graph; more are refused and counted. A thousand clusters with sixty links
+ * each.
+ */
 export const GRAPH_EDGES_MAX = 32_768
 
-/** A node or edge with a higher cost is not used: some thirty years of latency can only be a mistake. */
+/**
+ * A node or edge with a higher cost is not used: some thirty years of latency can only be a
+ * mistake.
+ */
 export const COST_MAX = 1e12
 
 /** Weight of a new sample in the running mean of an edge's metrics. */
@@ -20,7 +26,10 @@ export const METRIC_BLEND = 0.3
 export const PATH_CACHE_TTL_MS = 30_000
 export const PATH_CACHE_ENTRIES_MAX = 10_000
 
-/** Costs that differ by less than this part count as equal: they may be sums of the same weights in another order. */
+/**
+ * Costs that differ by less than this part count as equal: they may be sums of the same weights in
+ * another order.
+ */
 export const EQUAL_COST_TOLERANCE = 1e-9
 
 /** Metrics are gathered this often, ms. */
@@ -33,8 +42,8 @@ export const SAMPLE_CONFIDENCE_MIN = 0.7
 export const SAMPLES_KEPT = 100
 
 /**
- * Changes after which cached paths are checked again: of latency relative to its old value (at least 1 ms), of load relative to the capacity, of
- * the others as absolute values.
+ * Changes after which cached paths are checked again: of latency relative to its old value (at
+ * least 1 ms), of load relative to the capacity, of the others as absolute values.
  */
 export const SIGNIFICANT_CHANGE = {
   latency: 0.2,
@@ -43,7 +52,10 @@ export const SIGNIFICANT_CHANGE = {
   health: 0.1,
   load: 0.2,
 } as const
-/** Most checks of the cached paths within a collection interval; after that, dropping them all is cheaper. */
+/**
+ * Most checks of the cached paths within a collection interval; after that, dropping them all is
+ * cheaper.
+ */
 export const CACHE_CHECKS_MAX = 16
 
 /** The graph is searched for weak places this often, ms. */

@@ -1,8 +1,9 @@
 /**
- * Nodes and edges of the federation graph: their known properties, the cost of using them, and when they are not used at all.
+ * Nodes and edges of the federation graph: their known properties, the cost of using them, and when
+ * they are not used at all.
  *
- * Costs are roughly milliseconds: latency counts as it is, and the rest is converted at fixed rates (a link that loses everything costs 100 ms, an
- * unreliable one up to 50 ms). Lower is better.
+ * Costs are roughly milliseconds: latency counts as it is, and the rest is converted at fixed rates
+ * (a link that loses everything costs 100 ms, an unreliable one up to 50 ms). Lower is better.
  */
 import { METRIC_BLEND } from './constants.ts'
 
@@ -86,8 +87,8 @@ export function isEdgeUsable(edge: GraphEdge): boolean {
 }
 
 /**
- * The edge after one more measurement: the first value of a metric is taken as it is, later ones change the running mean. Values that are no
- * numbers are ignored.
+ * The edge after one more measurement: the first value of a metric is taken as it is, later ones
+ * change the running mean. Values that are no numbers are ignored.
  */
 export function withSample(edge: GraphEdge, sample: EdgeSample): GraphEdge {
   let { measured } = edge

@@ -1,8 +1,8 @@
 /**
  * The federation graph: clusters and the links between them, with their costs.
  *
- * An edge has two directions, which may differ in their metrics but are added and removed together. Whoever feeds the graph also removes what no
- * longer exists.
+ * An edge has two directions, which may differ in their metrics but are added and removed together.
+ * Whoever feeds the graph also removes what no longer exists.
  */
 import type { GraphStatistics } from '../../../wire/index.ts'
 import { COST_MAX, GRAPH_EDGES_MAX, GRAPH_NODES_MAX } from './constants.ts'
@@ -56,8 +56,9 @@ export interface EdgeState {
 }
 
 /**
- * A change of a node or of one direction of an edge. Without `before` it is new, without `after` it was removed. A new node is not reported, since
- * no path changes before its first edge; when a node is removed, its edges were removed before.
+ * A change of a node or of one direction of an edge. Without `before` it is new, without `after` it
+ * was removed. A new node is not reported, since no path changes before its first edge; when a node
+ * is removed, its edges were removed before.
  */
 export type GraphChange =
   | { readonly kind: 'node'; readonly before: NodeState; readonly after: NodeState | undefined }
@@ -102,7 +103,10 @@ export class FederationGraph {
   #refusedTotal = 0
   readonly #observers: ((change: GraphChange) => void)[] = []
 
-  /** Grows with exactly those changes that may make another path the best: a cached path is valid while it stays the same. */
+  /**
+   * Grows with exactly those changes that may make another path the best: a cached path is valid
+   * while it stays the same.
+   */
   get version(): number {
     return this.#version
   }
@@ -149,8 +153,8 @@ export class FederationGraph {
   }
 
   /**
-   * Adds or replaces an edge with the metrics from `a` to `b` and, unless they are the same, back. False for an edge from a node to itself, for
-   * unknown ends, and when the graph is full.
+   * Adds or replaces an edge with the metrics from `a` to `b` and, unless they are the same, back.
+   * False for an edge from a node to itself, for unknown ends, and when the graph is full.
    */
   addEdge(a: string, b: string, there: EdgeMetrics, back: EdgeMetrics = there): boolean {
     const source = this.#nodes.get(a)
@@ -223,7 +227,10 @@ export class FederationGraph {
     return this.#edge(sourceId, targetId)?.state.usable === true
   }
 
-  /** What a search from `source` sees: usable edges to healthy nodes. The cost of an arc is that of the edge and of the node entered. */
+  /**
+   * What a search from `source` sees: usable edges to healthy nodes. The cost of an arc is that of
+   * the edge and of the node entered.
+   */
   arcs(source: string, { avoid, firstHop, without }: ArcFilter): Arcs {
     return (nodeId, visit) => {
       const from = this.#nodes.get(nodeId)
@@ -316,7 +323,10 @@ function stateOfEdge(edge: GraphEdge): EdgeState {
   return { edge, weight, usable: weight < Number.POSITIVE_INFINITY && isEdgeUsable(edge) }
 }
 
-/** A search needs costs that can be added up and are not negative; with any other value, the node or edge is unusable. */
+/**
+ * A search needs costs that can be added up and are not negative; with any other value, the node or
+ * edge is unusable.
+ */
 function cost(weight: number): number {
   return weight <= COST_MAX ? Math.max(0, weight) : Number.POSITIVE_INFINITY
 }

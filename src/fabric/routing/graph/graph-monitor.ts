@@ -1,6 +1,7 @@
 /**
- * Keeps the graph of clusters up to date while the node runs: adds measurements (metric-collector.ts), drops paths that are no longer valid
- * (path-invalidation.ts), and turns weak places into suggestions (graph-optimizer.ts).
+ * Keeps the graph of clusters up to date while the node runs: adds measurements
+ * (metric-collector.ts), drops paths that are no longer valid (path-invalidation.ts), and turns
+ * weak places into suggestions (graph-optimizer.ts).
  */
 import type { Env } from '../../../base/index.ts'
 import type {

@@ -1,8 +1,10 @@
 /**
- * Suggestions that would make the graph of clusters more robust, for an operator. Nothing here carries one out.
+ * Suggestions that would make the graph of clusters more robust, for an operator. Nothing here
+ * carries one out.
  *
- * If not all links of a cluster are known, there are no suggestions that one more link would refute. Articulation points are found by Tarjan's
- * algorithm; a search costs O(nodes + edges), some milliseconds for a thousand clusters.
+ * If not all links of a cluster are known, there are no suggestions that one more link would
+ * refute. Articulation points are found by Tarjan's algorithm; a search costs O(nodes + edges),
+ * some milliseconds for a thousand clusters.
  */
 import {
   adjacencyLists,
@@ -190,7 +192,10 @@ export class GraphOptimizer {
     }
   }
 
-  /** Searches again if the graph has changed. A suggestion is counted when it was not among the previous ones. */
+  /**
+   * Searches again if the graph has changed. A suggestion is counted when it was not among the
+   * previous ones.
+   */
   #search(): void {
     const { graph, hasAllLinks } = this.#currentGraph()
     this.#lastAt = this.#env.clock.wall()

@@ -1,8 +1,9 @@
 /**
  * Adds measurements to the graph: every few seconds each source is asked for its latest ones.
  *
- * A measurement counts once, while it is recent and certain enough. Those of an edge are smoothed by the graph; health and load of a node replace
- * their old values, each without changing the other. The cost of a round grows with the number of samples.
+ * A measurement counts once, while it is recent and certain enough. Those of an edge are smoothed
+ * by the graph; health and load of a node replace their old values, each without changing the
+ * other. The cost of a round grows with the number of samples.
  */
 import { BoundedQueue, type Cancel, type Env, type LogScope } from '../../../base/index.ts'
 import {
@@ -195,7 +196,10 @@ export class MetricCollector {
   }
 }
 
-/** An edge has one key, whichever end is named first: the graph takes its samples into both directions. */
+/**
+ * An edge has one key, whichever end is named first: the graph takes its samples into both
+ * directions.
+ */
 function keyOf(sourceId: string, targetId: string | null): string {
   if (targetId === null) return sourceId
   return sourceId < targetId ? `${sourceId}\0${targetId}` : `${targetId}\0${sourceId}`

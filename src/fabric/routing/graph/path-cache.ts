@@ -1,10 +1,11 @@
 /**
  * Caches paths while they are certain to be the result of a new search.
  *
- * A path, or that there is none, is cached under its parameters (source, target, hop limit, conditions) and for one version of the graph. With the
- * first query at another version everything is dropped, since any change may make another path the best. In a graph that is measured all the time
- * this would happen always; there path-invalidation.ts decides what is dropped, and the version stays. When the cache is full, the least recently
- * used quarter is dropped.
+ * A path, or that there is none, is cached under its parameters (source, target, hop limit,
+ * conditions) and for one version of the graph. With the first query at another version everything
+ * is dropped, since any change may make another path the best. In a graph that is measured all the
+ * time this would happen always; there path-invalidation.ts decides what is dropped, and the
+ * version stays. When the cache is full, the least recently used quarter is dropped.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { GraphStatistics } from '../../../wire/index.ts'

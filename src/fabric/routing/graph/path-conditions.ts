@@ -15,7 +15,10 @@ export function meetsConditions(
   )
 }
 
-/** Text that is equal for conditions with the same effect on paths from `source`, as the graph is now. */
+/**
+ * Text that is equal for conditions with the same effect on paths from `source`, as the graph is
+ * now.
+ */
 export function conditionsKey(
   graph: Pick<FederationGraph, 'neighborsOf'>,
   source: string,

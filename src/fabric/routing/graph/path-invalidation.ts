@@ -1,11 +1,13 @@
 /**
  * Decides which cached paths are dropped in a graph that changes a little all the time.
  *
- * A change counts when it is significant compared with the values at the time of the search, not with the previous measurement: many small steps
- * add up. If something got worse, only the paths that use it are dropped. If it got better, it may also help others: paths that cost
- * more than it, and pairs without a path. After many changes in a short time, everything is dropped.
+ * A change counts when it is significant compared with the values at the time of the search, not
+ * with the previous measurement: many small steps add up. If something got worse, only the paths
+ * that use it are dropped. If it got better, it may also help others: paths that cost more than it,
+ * and pairs without a path. After many changes in a short time, everything is dropped.
  *
- * A check costs O(cached paths · hops). Insignificant changes leave cached costs wrong by that much until the path expires.
+ * A check costs O(cached paths · hops). Insignificant changes leave cached costs wrong by that much
+ * until the path expires.
  */
 import type { Clock } from '../../../base/index.ts'
 import {
@@ -63,7 +65,10 @@ export class PathInvalidation {
   readonly cache: PathCache
 
   readonly #clock: Clock
-  /** The values at the time of the search, for everything that has changed since. At most one for each node and edge. */
+  /**
+   * The values at the time of the search, for everything that has changed since. At most one for
+   * each node and edge.
+   */
   readonly #nodesAtSearch = new Map<string, NodeState>()
   readonly #edgesAtSearch = new Map<string, EdgeState>()
   readonly #byReason = Object.fromEntries(

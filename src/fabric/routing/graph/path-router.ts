@@ -1,8 +1,9 @@
 /**
  * Finds paths through a federation graph, and measures the cost of searching.
  *
- * A search never changes the graph: it filters out what it must not use. A path found without conditions answers every query whose conditions it
- * happens to meet, so conditions cost a search only where they matter.
+ * A search never changes the graph: it filters out what it must not use. A path found without
+ * conditions answers every query whose conditions it happens to meet, so conditions cost a search
+ * only where they matter.
  */
 import type { Clock } from '../../../base/index.ts'
 import { EQUAL_COST_TOLERANCE, PATH_HOPS_DEFAULT, PATH_HOPS_MAX } from './constants.ts'
@@ -54,7 +55,8 @@ export class PathRouter {
   }
 
   /**
-   * Up to `count` paths that share no edge: the cheapest, the cheapest without its edges, and so on, as long as they cost no more than the first.
+   * Up to `count` paths that share no edge: the cheapest, the cheapest without its edges, and so
+   * on, as long as they cost no more than the first.
    */
   findEqualCostPaths(
     source: string,

@@ -25,7 +25,10 @@ const both = (a: string, b: string, cost: number): Arc[] => [
 const NODES = 9
 const name = (i: number): string => `n${i}`
 
-/** One cost for each ordered pair; costs are small integers, so that sums are exact and ties are many. */
+/**
+ * One cost for each ordered pair; costs are small integers, so that sums are exact and ties are
+ * many.
+ */
 const randomArcs = fc
   .uniqueArray(fc.tuple(fc.nat(NODES - 1), fc.nat(NODES - 1), fc.nat(6)), {
     maxLength: 30,
@@ -48,8 +51,8 @@ function costOf(path: readonly string[], list: readonly Arc[]): number {
 }
 
 /**
- * What an independent library says: its Dijkstra over a graph with a copy of each node for each number of hops, in which the hop limit is part of
- * the graph.
+ * What an independent library says: its Dijkstra over a graph with a copy of each node for each
+ * number of hops, in which the hop limit is part of the graph.
  */
 function oracle(list: readonly Arc[], source: string, hopsMax: number): Map<string, number> {
   const graph = new DirectedGraph()

@@ -1,16 +1,20 @@
 /**
  * Shortest paths with a limit on their number of edges, exactly.
  *
- * Dijkstra settles a node once, at its cheapest. Under a hop limit that is wrong, because the cheapest way to a node may use up the hops that the
- * rest of the way needs. Here a label is (node, hops): a more expensive way to a node is kept as long as it has fewer hops than every cheaper one
+ * Dijkstra settles a node once, at its cheapest. Under a hop limit that is wrong, because the
+ * cheapest way to a node may use up the hops that the rest of the way needs. Here a label is (node,
+ * hops): a more expensive way to a node is kept as long as it has fewer hops than every cheaper one
  * (label setting for the resource-constrained shortest path: Joksch 1966; Desrochers, Soumis 1988).
  *
- * The result depends on the graph alone, not on the order in which its arcs are enumerated: the frontier is ordered by (cost, node, hops), and
- * of equal ways to a node the one found first stays.
+ * The result depends on the graph alone, not on the order in which its arcs are enumerated: the
+ * frontier is ordered by (cost, node, hops), and of equal ways to a node the one found first stays.
  */
 import { heapPop, heapPush } from '../../../base/index.ts'
 
-/** Calls `visit` for every arc that leaves `node`, once per target, with its cost: finite and not negative. */
+/**
+ * Calls `visit` for every arc that leaves `node`, once per target, with its cost: finite and not
+ * negative.
+ */
 export type Arcs = (node: string, visit: (target: string, cost: number) => void) => void
 
 export interface CheapestPath {

@@ -22,8 +22,8 @@ export interface Adjacency {
 export type Adjacencies = ReadonlyMap<string, Adjacency>
 
 /**
- * The neighbours of an update by cluster. Invalid links are left out: the origin itself, a second mention, an invalid name or number.
- * Numbers out of range count as the nearest one in range.
+ * The neighbours of an update by cluster. Invalid links are left out: the origin itself, a second
+ * mention, an invalid name or number. Numbers out of range count as the nearest one in range.
  */
 export function adjacenciesOf({
   origin,

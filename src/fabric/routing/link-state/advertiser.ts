@@ -1,8 +1,10 @@
 /**
- * Advertises this node's links: one update for each area, at the start, at every interval, and soon after a change.
+ * Advertises this node's links: one update for each area, at the start, at every interval, and soon
+ * after a change.
  *
- * One counter numbers the updates of all areas. It starts from the clock, so that a restarted node is ahead of its remembered updates. Since all
- * areas share it, every update has a different number.
+ * One counter numbers the updates of all areas. It starts from the clock, so that a restarted node
+ * is ahead of its remembered updates. Since all areas share it, every update has a different
+ * number.
  */
 import type { Cancel, Clock, Timers } from '../../../base/index.ts'
 import {
@@ -35,7 +37,10 @@ export class LinkStateAdvertiser {
   readonly #deps: LinkStateAdvertiserDeps
   readonly #options: LinkStateAdvertiserOptions
   #sequence: number
-  /** When an area was last advertised with neighbours, monotonic. Until that advertisement has expired, the area is advertised as empty. */
+  /**
+   * When an area was last advertised with neighbours, monotonic. Until that advertisement has
+   * expired, the area is advertised as empty.
+   */
   readonly #lastFilledMs = new Map<Area, number>()
   #advertised = 0
   #neighborsCut = 0

@@ -1,9 +1,10 @@
 /**
  * Areas: which links are announced to which nodes.
  *
- * A node belongs to some areas and accepts only their updates. Each neighbour belongs to one or more areas, and is announced in those. The links of
- * an area may be summarised into its parent area, or into any area for which it has a filter, but only as far as a filter explicitly allows: no
- * filter, no export.
+ * A node belongs to some areas and accepts only their updates. Each neighbour belongs to one or
+ * more areas, and is announced in those. The links of an area may be summarised into its parent
+ * area, or into any area for which it has a filter, but only as far as a filter explicitly allows:
+ * no filter, no export.
  */
 import { coversName, type NameSet, nameSet } from '../../../base/index.ts'
 import { compareCodePoints } from '../../../wire/index.ts'
@@ -38,11 +39,17 @@ export interface AreaPolicy {
   /** Areas whose updates are accepted; null: all, and those without an area too. */
   readonly accepted: ReadonlySet<string> | null
   accepts(area: Area): boolean
-  /** Peers by the area they are announced in, summaries included; areas this node takes part in are there even when they have no peers. */
+  /**
+   * Peers by the area they are announced in, summaries included; areas this node takes part in are
+   * there even when they have no peers.
+   */
   group(peers: Iterable<Neighbor>): Map<Area, Neighbor[]>
 }
 
-/** @param area the area of a node that has only one; without a policy all neighbours are announced in it */
+/**
+ * @param area the area of a node that has only one; without a policy all neighbours are announced
+ *   in it
+ */
 export function createAreaPolicy(options: AreaPolicyOptions | null, area: Area): AreaPolicy {
   return options === null ? singleArea(area) : new SeveralAreas(options, area)
 }

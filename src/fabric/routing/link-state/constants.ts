@@ -1,4 +1,7 @@
-/** Numbers of link-state routing, each with its unit and reason. What an operator may change is an option; these are not. */
+/**
+ * Numbers of link-state routing, each with its unit and reason. What an operator may change is an
+ * option; these are not.
+ */
 
 /** Most views: one per origin, area and node. More are refused. */
 export const ENTRIES_MAX = 8_192
@@ -8,7 +11,10 @@ export const ORIGINS_MAX = 1_024
 export const AREAS_MAX = 64
 /** Most nodes of one cluster whose views are kept, for each area. */
 export const CREATORS_MAX = 256
-/** Most neighbours in one update. A larger update is refused as a whole: a part of it would mean that the other links are gone. */
+/**
+ * Most neighbours in one update. A larger update is refused as a whole: a part of it would mean
+ * that the other links are gone.
+ */
 export const NEIGHBORS_MAX = 1_024
 /** Most neighbours in all views together; some 20 MB. */
 export const ADJACENCIES_MAX = 65_536
@@ -32,5 +38,8 @@ export const COST_FACTOR_PER_SCORE = 0.1
 /** Changes of the links within this time are announced together, ms. */
 export const CHANGE_DELAY_MS = 250
 
-/** Most destinations with paths that take turns; the one not used for the longest time is dropped first. */
+/**
+ * Most destinations with paths that take turns; the one not used for the longest time is dropped
+ * first.
+ */
 export const ROTATIONS_MAX = 4_096

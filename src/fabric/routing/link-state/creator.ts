@@ -1,10 +1,13 @@
 /**
- * The creator of a link-state update. All nodes of a cluster announce links of that cluster, each its own; the update of one must not overwrite
- * that of another.
+ * The creator of a link-state update. All nodes of a cluster announce links of that cluster, each
+ * its own; the update of one must not overwrite that of another.
  */
 import type { GossipMessage, LinkStateUpdate } from '../../../wire/index.ts'
 
-/** The part after the node id in the message id. One counter serves all areas, so the area need not be in it. */
+/**
+ * The part after the node id in the message id. One counter serves all areas, so the area need not
+ * be in it.
+ */
 export function messageIdSuffix({
   origin,
   sequence,
@@ -12,7 +15,9 @@ export function messageIdSuffix({
   return `${origin}:${sequence}`
 }
 
-/** The node that created an update: the first in its path, or the one its message id begins with. */
+/**
+ * The node that created an update: the first in its path, or the one its message id begins with.
+ */
 export function creatorOf(
   message: Pick<GossipMessage, 'message_id' | 'propagation_path' | 'sender_id'>,
   update: Pick<LinkStateUpdate, 'origin' | 'sequence'>,

@@ -1,8 +1,10 @@
 /**
- * The link-state database: the latest update of every node about the links of its cluster, until it expires.
+ * The link-state database: the latest update of every node about the links of its cluster, until it
+ * expires.
  *
- * A view is stored by (origin, area, creator). Its lifetime is measured by this node's clock from its arrival, so that different clocks do not
- * shorten it; a late copy can not extend it, since it is not newer. The time stamp of its creator only decides whether it is too old on arrival.
+ * A view is stored by (origin, area, creator). Its lifetime is measured by this node's clock from
+ * its arrival, so that different clocks do not shorten it; a late copy can not extend it, since it
+ * is not newer. The time stamp of its creator only decides whether it is too old on arrival.
  */
 import type { Clock } from '../../../base/index.ts'
 import { compareCodePoints, type LinkStateUpdate } from '../../../wire/index.ts'

@@ -1,7 +1,9 @@
 /**
- * Equal-cost multipath: several equally cheap paths to a destination that share no edge, used in turn.
+ * Equal-cost multipath: several equally cheap paths to a destination that share no edge, used in
+ * turn.
  *
- * Each destination has its own rotation, so that traffic to one does not change the path to another.
+ * Each destination has its own rotation, so that traffic to one does not change the path to
+ * another.
  */
 import type { FederationGraph } from '../graph/federation-graph.ts'
 import { conditionsKey, meetsConditions, type PathConditions } from '../graph/path-conditions.ts'
@@ -33,7 +35,10 @@ export class EqualCostPaths {
     this.#pathsMax = pathsMax
   }
 
-  /** The next path in the rotation among those that meet the conditions; `takesTurn` advances the rotation. */
+  /**
+   * The next path in the rotation among those that meet the conditions; `takesTurn` advances the
+   * rotation.
+   */
   next(
     target: string,
     hopsMax: number,

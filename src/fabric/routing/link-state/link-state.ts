@@ -1,15 +1,17 @@
 /**
- * Link-state routing: every node advertises its links to all others, and each computes paths over the whole graph.
+ * Link-state routing: every node advertises its links to all others, and each computes paths over
+ * the whole graph.
  *
  *     const linkState = new LinkState({ env, ports }, { nodeId, clusterId, mode: 'prefer', ... })
  *     linkState.start()
  *     // gossip: receive; links: linksChanged; the planner: findPath
  *
- * database.ts stores the updates of each node, topology.ts the resulting graph, area-policy.ts decides who gets which links, advertiser.ts advertises
- * this node's own, and equal-cost-paths.ts selects one of several equal paths.
+ * database.ts stores the updates of each node, topology.ts the resulting graph, area-policy.ts
+ * decides who gets which links, advertiser.ts advertises this node's own, and equal-cost-paths.ts
+ * selects one of several equal paths.
  *
- * An update is believed if it is plausible: its sender must be a known node, only nodes of a cluster may announce its links, and the numbers must
- * be valid.
+ * An update is believed if it is plausible: its sender must be a known node, only nodes of a
+ * cluster may announce its links, and the numbers must be valid.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import {
@@ -44,7 +46,10 @@ export type LinkStateRefusal =
   | 'unknown_sender'
   /** An own update that came back. */
   | 'own_echo'
-  /** Its creator belongs to another cluster than the one it speaks for, or claims to speak for this node's cluster without belonging to it. */
+  /**
+   * Its creator belongs to another cluster than the one it speaks for, or claims to speak for this
+   * node's cluster without belonging to it.
+   */
   | 'foreign_creator'
 
 /** The way the update came. */
@@ -299,7 +304,8 @@ export class LinkState {
   ): LinkStateRefusal | undefined {
     if (this.#ports.clusterOf(senderId) === undefined) return 'unknown_sender'
     if (creatorId === this.#options.nodeId) return 'own_echo'
-    // The creator is known only from the sender: for the own cluster, only its own nodes are believed.
+    // The creator is known only from the sender: for the own cluster, only its own nodes are
+    // believed.
     if (
       origin === this.#options.clusterId &&
       this.#ports.clusterOf(senderId) !== this.#options.clusterId

@@ -11,7 +11,8 @@ export interface LinkStatePorts {
   linkMetrics(clusterId: string): LinkMetrics | undefined
   /**
    * Gossips an update of this node.
-   * @param messageIdSuffix the part after `<node id>:` in the message id; different for every update, whatever its area
+   * @param messageIdSuffix the part after `<node id>:` in the message id; different for every
+   *   update, whatever its area
    */
   send(update: LinkStateUpdate, messageIdSuffix: string): void
 }

@@ -1,8 +1,9 @@
 /**
  * The graph that results from all views.
  *
- * There is an edge between two clusters while any node of either reports one: one report is enough, and a cluster has the links of all its nodes.
- * Each direction costs what its own end reports (the best value of its nodes), or what the other end reports if its own does not.
+ * There is an edge between two clusters while any node of either reports one: one report is enough,
+ * and a cluster has the links of all its nodes. Each direction costs what its own end reports (the
+ * best value of its nodes), or what the other end reports if its own does not.
  */
 import { FederationGraph } from '../graph/federation-graph.ts'
 import type { Adjacencies, Adjacency } from './adjacency.ts'

@@ -1,8 +1,9 @@
 /**
  * Limits how many new destinations each advertiser may add to a table of bounded size.
  *
- * An advertiser may introduce as many destinations as are still free (a dynamic threshold: Choudhury and Hahne, IEEE/ACM ToN 6(2), 1998). Alone it
- * gets half of the table, the next one half of the rest, and there is always room for one that has introduced few. So a flood of invented
+ * An advertiser may introduce as many destinations as are still free (a dynamic threshold:
+ * Choudhury and Hahne, IEEE/ACM ToN 6(2), 1998). Alone it gets half of the table, the next one half
+ * of the rest, and there is always room for one that has introduced few. So a flood of invented
  * destinations stops by itself, and takes nothing from others.
  */
 export class DestinationQuota {

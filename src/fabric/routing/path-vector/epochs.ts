@@ -1,6 +1,6 @@
 /**
- * The numbers that order a node's route messages: one series for all, which starts from the clock. So the messages of a restarted node are newer
- * than those its neighbours remember.
+ * The numbers that order a node's route messages: one series for all, which starts from the clock.
+ * So the messages of a restarted node are newer than those its neighbours remember.
  */
 
 /** @param now Unix seconds */

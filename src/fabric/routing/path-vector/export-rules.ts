@@ -14,7 +14,10 @@ export interface ExportRules {
   readonly neighborPolicies: PolicyDirectory | null
 }
 
-/** `on_path`: split horizon. The neighbour has announced the route itself, or the route leads through it, which would be a loop. */
+/**
+ * `on_path`: split horizon. The neighbour has announced the route itself, or the route leads
+ * through it, which would be a loop.
+ */
 export type ExportRefusal = 'on_path' | 'export_policy' | 'export_neighbor_policy'
 
 /** The part that is the same for all neighbours. */

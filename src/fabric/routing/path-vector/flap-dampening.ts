@@ -1,9 +1,11 @@
 /**
- * Protection against unstable routes: hold-down (a route that was just lost is not accepted again at once) and flap dampening (one that is lost
- * often is not accepted for a while; after RFC 2439, with a plain count in place of a decaying penalty).
+ * Protection against unstable routes: hold-down (a route that was just lost is not accepted again
+ * at once) and flap dampening (one that is lost often is not accepted for a while; after RFC 2439,
+ * with a plain count in place of a decaying penalty).
  *
- * Both are kept per destination and advertiser. The number of pairs is limited; beyond it, the advertiser with the most pairs loses its oldest, so
- * that no cluster can displace the entries of others.
+ * Both are kept per destination and advertiser. The number of pairs is limited; beyond it, the
+ * advertiser with the most pairs loses its oldest, so that no cluster can displace the entries of
+ * others.
  */
 import { STABILITY_PAIRS_MAX } from './constants.ts'
 
@@ -12,7 +14,9 @@ export interface RouteStability {
   readonly holdDownSeconds: number
   /** Number of losses after which a route is unstable; 0 = off. */
   readonly flapThreshold: number
-  /** Losses further apart do not add up, and an unstable route is refused for this long; 0 = off. */
+  /**
+   * Losses further apart do not add up, and an unstable route is refused for this long; 0 = off.
+   */
   readonly suppressionWindowSeconds: number
 }
 
@@ -56,7 +60,11 @@ export class FlapDampening {
     return nowMs < pair.suppressedUntilMs ? 'suppressed' : undefined
   }
 
-  /** A route was lost. @param hold false when it merely expired. @returns the protections that this started */
+  /**
+   * A route was lost.
+   * @param hold false when it merely expired.
+   * @returns the protections that this started
+   */
   routeLost(
     destination: string,
     advertiser: string,

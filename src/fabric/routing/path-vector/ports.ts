@@ -11,14 +11,17 @@ export function isWithdrawal(message: RouteMessage): message is RouteWithdrawal 
 
 /** The neighbours of this node, in other clusters and in its own. */
 export interface RouteNeighbors {
-  /** Undefined while the node's cluster is not known yet; its route messages are ignored until then. */
+  /**
+   * Undefined while the node's cluster is not known yet; its route messages are ignored until then.
+   */
   clusterOf(nodeId: string): string | undefined
   connectedPeers(): readonly Neighbor[]
   /** Measured now; undefined when nothing is known of the links to that cluster. */
   linkMetrics(clusterId: string): LinkMetrics | undefined
   /**
-   * Whether a node follows the rules of `routes/1`: it announces one route to each destination, so that a new one replaces the old one, and nodes
-   * of one cluster share their routes. For other nodes, routes along different paths exist side by side until they expire.
+   * Whether a node follows the rules of `routes/1`: it announces one route to each destination, so
+   * that a new one replaces the old one, and nodes of one cluster share their routes. For other
+   * nodes, routes along different paths exist side by side until they expire.
    */
   has(nodeId: string, extension: 'routes/1'): boolean
   /** Whether routes are announced to a linked node; absent: to all. */
@@ -26,7 +29,10 @@ export interface RouteNeighbors {
 }
 
 export interface RouteTransmitter {
-  /** Sends one message to these directly connected nodes, soon (within a second). They must not pass it on: each announces its own routes. */
+  /**
+   * Sends one message to these directly connected nodes, soon (within a second). They must not pass
+   * it on: each announces its own routes.
+   */
   send(message: RouteMessage, targets: readonly string[]): void
 }
 
@@ -45,7 +51,10 @@ export type RouteChangeReason =
   | 'expired'
   | 'policy'
 
-/** The best route to a destination has changed or disappeared. A refresh of the same route is no change. */
+/**
+ * The best route to a destination has changed or disappeared. A refresh of the same route is no
+ * change.
+ */
 export interface RouteChange {
   readonly kind: 'gained' | 'changed' | 'lost'
   readonly destination: string

@@ -1,14 +1,19 @@
 /**
- * Advertises routes: which neighbour has which of our routes, and what it gets when they change (the Adj-RIB-Out of BGP, RFC 4271 §3.2).
+ * Advertises routes: which neighbour has which of our routes, and what it gets when they change
+ * (the Adj-RIB-Out of BGP, RFC 4271 §3.2).
  *
- * Neighbouring clusters get only the best route to each destination. A neighbour that is on the path gets none (split horizon). If it has an older
- * route of ours, that one is withdrawn, since it would otherwise keep using a path that no longer exists. All others get a withdrawal only when no
- * route is left. Changes within one turn of the event loop are sent once, with their state at the end.
+ * Neighbouring clusters get only the best route to each destination. A neighbour that is on the
+ * path gets none (split horizon). If it has an older route of ours, that one is withdrawn, since it
+ * would otherwise keep using a path that no longer exists. All others get a withdrawal only when no
+ * route is left. Changes within one turn of the event loop are sent once, with their state at the
+ * end.
  *
- * Nodes of the own cluster get the best route *over a link of this node* (as iBGP does, with best-external, RFC 4271 §9.2.2 and
- * draft-ietf-idr-best-external): an ordinary announcement whose advertiser is the own cluster, the same one that other clusters get. Routes learned
- * in this way are never passed on inside the cluster, so none can go round there. All nodes of the cluster rank routes alike, so no two of them
- * send traffic to each other. Nodes of other implementations ignore route messages from their own cluster.
+ * Nodes of the own cluster get the best route *over a link of this node* (as iBGP does, with
+ * best-external, RFC 4271 §9.2.2 and draft-ietf-idr-best-external): an ordinary announcement whose
+ * advertiser is the own cluster, the same one that other clusters get. Routes learned in this way
+ * are never passed on inside the cluster, so none can go round there. All nodes of the cluster rank
+ * routes alike, so no two of them send traffic to each other. Nodes of other implementations ignore
+ * route messages from their own cluster.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../../wire/index.ts'
@@ -109,7 +114,10 @@ export class RouteAdvertiser {
     this.#cancelFlush ??= this.#deps.env.timers.after(0, () => this.#flush())
   }
 
-  /** Advertises refreshes that were delayed because they came too often; call this about once a second. */
+  /**
+   * Advertises refreshes that were delayed because they came too often; call this about once a
+   * second.
+   */
   flushDelayed(): void {
     for (const destination of this.#delayed) this.routeChanged(destination)
     this.#delayed.clear()
@@ -121,7 +129,10 @@ export class RouteAdvertiser {
     this.#reviseAll(this.#deps.neighbors.clusterOf(nodeId) !== this.#clusterId)
   }
 
-  /** Takes a route back from all that have it, and announces none until {@link restore} or {@link announceAgain}. */
+  /**
+   * Takes a route back from all that have it, and announces none until {@link restore} or
+   * {@link announceAgain}.
+   */
   withdraw(destination: string): void {
     this.#withdrawn.add(destination)
     this.#haveReceiversChanged = true
@@ -199,7 +210,10 @@ export class RouteAdvertiser {
     }
   }
 
-  /** @param withOwn false for changes that concern only nodes of the own cluster: they do not get the own cluster's route */
+  /**
+   * @param withOwn false for changes that concern only nodes of the own cluster: they do not get
+   *   the own cluster's route
+   */
   #reviseAll(withOwn: boolean): void {
     this.#haveReceiversChanged = true
     for (const destination of this.#advertised.keys())
@@ -254,7 +268,10 @@ export class RouteAdvertiser {
     return { destination, advertiser: this.#clusterId, tags, hops: metrics.hop_count }
   }
 
-  /** Sends the messages that bring other nodes up to date about one destination. Returns the number of messages. */
+  /**
+   * Sends the messages that bring other nodes up to date about one destination. Returns the number
+   * of messages.
+   */
   #update(destination: string, { clusters, siblings }: Audience): number {
     const isOwn = destination === this.#clusterId
     const isWithdrawn = this.#withdrawn.has(destination)
@@ -313,7 +330,10 @@ export class RouteAdvertiser {
     return receivers
   }
 
-  /** Nodes of these clusters that need the route: all, if it is new to their cluster, or those that were just linked. */
+  /**
+   * Nodes of these clusters that need the route: all, if it is new to their cluster, or those that
+   * were just linked.
+   */
   #targets(
     state: Advertised,
     receivers: ReadonlySet<string>,

@@ -34,7 +34,8 @@ export type RouteRefusal =
   | 'neighbor_policy'
 
 /**
- * The sender's clock matters little: the lifetime of a route counts from its receipt. Only times that different clocks can not explain are refused.
+ * The sender's clock matters little: the lifetime of a route counts from its receipt. Only times
+ * that different clocks can not explain are refused.
  * @param now Unix seconds
  */
 export function timeRefusal(
@@ -46,7 +47,10 @@ export function timeRefusal(
   return advertised_at > now + CLOCK_SKEW_MAX_SECONDS ? 'future_timestamp' : undefined
 }
 
-/** Checks an announcement of another cluster. @param local the cluster that must not be on the path yet */
+/**
+ * Checks an announcement of another cluster.
+ * @param local the cluster that must not be on the path yet
+ */
 export function pathRefusal(
   announcement: RouteAnnouncement,
   local: string,
@@ -55,7 +59,10 @@ export function pathRefusal(
   return endsRefusal(announcement) ?? (isLoop ? 'loop' : contentRefusal(announcement))
 }
 
-/** Checks a route that a node of the own cluster shares: its path begins here, and continues elsewhere. */
+/**
+ * Checks a route that a node of the own cluster shares: its path begins here, and continues
+ * elsewhere.
+ */
 export function sharedPathRefusal(
   announcement: RouteAnnouncement,
   local: string,

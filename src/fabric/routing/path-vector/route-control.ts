@@ -1,15 +1,19 @@
 /**
- * Path-vector route control: clusters announce to their neighbours which clusters they reach, by which path and at which cost (the principle of
- * BGP, RFC 4271, with metrics in place of attributes).
+ * Path-vector route control: clusters announce to their neighbours which clusters they reach, by
+ * which path and at which cost (the principle of BGP, RFC 4271, with metrics in place of
+ * attributes).
  *
- *     const control = new RouteControl({ env, neighbors, transmitter, security }, { clusterId: 'moss', nodeId, ... })
+ *     const control = new RouteControl({ env, neighbors, transmitter, security },
+ *       { clusterId: 'moss', nodeId, ... })
  *     control.start()
- *     control.receive(message, senderId)       // what gossip brought: an announcement or a withdrawal
+ *     // what gossip brought: an announcement or a withdrawal
+ *     control.receive(message, senderId)
  *     control.connectionLost(nodeId)
  *     control.table.select('bergen', visited)  // where a call goes
  *
- * Each node announces its own cluster periodically, and passes on the best of the routes it receives: route-advertiser.ts decides which neighbour gets
- * what, and route-table.ts what is stored.
+ * Each node announces its own cluster periodically, and passes on the best of the routes it
+ * receives: route-advertiser.ts decides which neighbour gets what, and route-table.ts what is
+ * stored.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
@@ -49,7 +53,9 @@ export interface RouteControlDeps {
   onRefused?(refusal: RefusalRecord): void
 }
 
-/** Options that can be changed while the node runs. Null clears one; missing ones stay as they are. */
+/**
+ * Options that can be changed while the node runs. Null clears one; missing ones stay as they are.
+ */
 export interface RoutePolicies {
   /** For inbound routes, and for their ranking; null = the default. */
   readonly policy?: RoutePolicy | null
@@ -84,7 +90,10 @@ export interface RefusalRecord {
   readonly sender: string
 }
 
-/** `accepted`: an announcement is in the table. `applied`: a withdrawal removed something. `ignored`: nothing to do, nothing wrong. */
+/**
+ * `accepted`: an announcement is in the table. `applied`: a withdrawal removed something.
+ * `ignored`: nothing to do, nothing wrong.
+ */
 export type RouteOutcome = 'accepted' | 'applied' | 'ignored' | RouteRefusal
 
 export class RouteControl {
@@ -107,7 +116,8 @@ export class RouteControl {
   /** Of the last own announcement; null before the first. */
   #lastOwn: OwnOutcome | null = null
   /**
-   * `unknown_senders`: messages of nodes whose cluster is not known yet. `own_cluster_messages`: those of the own cluster that change nothing.
+   * `unknown_senders`: messages of nodes whose cluster is not known yet. `own_cluster_messages`:
+   * those of the own cluster that change nothing.
    */
   readonly #counters = { unknown_senders: 0, own_cluster_messages: 0, announce_failures: 0 }
   readonly #advertiser: RouteAdvertiser
@@ -144,7 +154,9 @@ export class RouteControl {
     )
   }
 
-  /** Processes a route message of a direct neighbour. Never throws, whatever the message contains. */
+  /**
+   * Processes a route message of a direct neighbour. Never throws, whatever the message contains.
+   */
   receive(message: RouteMessage, senderId: string): RouteOutcome {
     if (this.#isStopped) return 'ignored'
     const clusterId = this.#deps.neighbors.clusterOf(senderId)
@@ -170,7 +182,10 @@ export class RouteControl {
       : this.#receiveAnnouncement(message, from)
   }
 
-  /** A node is linked and its cluster known: it gets all routes. If this is not called, it gets them with the next refresh. */
+  /**
+   * A node is linked and its cluster known: it gets all routes. If this is not called, it gets them
+   * with the next refresh.
+   */
   connected(nodeId: string): void {
     if (!this.#isStopped) this.#advertiser.peerConnected(nodeId)
   }
@@ -213,7 +228,8 @@ export class RouteControl {
   }
 
   /**
-   * Drops what has expired, ranks all routes again, and announces them again, also those of {@link withdraw}.
+   * Drops what has expired, ranks all routes again, and announces them again, also those of
+   * {@link withdraw}.
    * @returns to how many clusters routes have expired, and to how many there are some
    */
   recompute(): { readonly expired: number; readonly destinations: number } {
@@ -223,7 +239,10 @@ export class RouteControl {
     return { expired, destinations: [...this.table.destinations()].length }
   }
 
-  /** Takes the routes to a cluster back from all nodes that have them from here, until {@link restore} or {@link recompute}. */
+  /**
+   * Takes the routes to a cluster back from all nodes that have them from here, until
+   * {@link restore} or {@link recompute}.
+   */
   withdraw(destination: string): void {
     this.#advertiser.withdraw(destination)
   }
@@ -272,7 +291,10 @@ export class RouteControl {
     if (this.#isStarted && !this.#isStopped) this.#announceAtInterval()
   }
 
-  /** Calls the observer when the best route to a destination changes. Returns a function that ends this. */
+  /**
+   * Calls the observer when the best route to a destination changes. Returns a function that ends
+   * this.
+   */
   observe(observer: RouteObserver): () => void {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)

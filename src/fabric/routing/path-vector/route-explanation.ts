@@ -1,4 +1,7 @@
-/** Why a route was chosen: every known route to a destination, its rating, and why the others were not chosen. */
+/**
+ * Why a route was chosen: every known route to a destination, its rating, and why the others were
+ * not chosen.
+ */
 import type { Clock } from '../../../base/index.ts'
 import type { RouteMetrics } from '../../../wire/index.ts'
 import { crosses, isExpired, type Route } from './route.ts'

@@ -13,8 +13,8 @@ export const ZERO_METRICS: RouteMetrics = {
 }
 
 /**
- * The metrics of a route seen through one more link: hops, latency and cost add up, of bandwidth and reliability the smaller counts.
- * Sums stop at the limits, bandwidth 0 is unknown.
+ * The metrics of a route seen through one more link: hops, latency and cost add up, of bandwidth
+ * and reliability the smaller counts. Sums stop at the limits, bandwidth 0 is unknown.
  */
 export function extendMetrics(metrics: RouteMetrics, link: LinkMetrics): RouteMetrics {
   return {
@@ -29,12 +29,17 @@ export function extendMetrics(metrics: RouteMetrics, link: LinkMetrics): RouteMe
   }
 }
 
-/** The same limits without a link: a sibling node announces its routes as seen from this cluster. */
+/**
+ * The same limits without a link: a sibling node announces its routes as seen from this cluster.
+ */
 export function boundMetrics(metrics: RouteMetrics): RouteMetrics {
   return { ...extendMetrics(metrics, UNKNOWN_LINK), hop_count: metrics.hop_count }
 }
 
-/** Whether a claim can be true. A value that is too large is reduced, but one below zero would win over every honest route. */
+/**
+ * Whether a claim can be true. A value that is too large is reduced, but one below zero would win
+ * over every honest route.
+ */
 export function areValidMetrics(metrics: RouteMetrics): boolean {
   const { hop_count, latency_ms, bandwidth_mbps, reliability_score, cost_score } = metrics
   return (

@@ -66,7 +66,8 @@ describe.each([8, 20])('a full mesh of %i clusters', (count) => {
       if (clusterId !== 'c0') expect(control.table.select('c0')).toBeUndefined()
     }
     console.log(`full mesh of ${count}: a withdrawal costs ${clusters.sent.length} messages`)
-    // Each tries the other routes it kept, one after the other, and announces each to its neighbours.
+    // Each tries the other routes it kept, one after the other, and announces each to its
+    // neighbours.
     expect(clusters.sent.length).toBeLessThanOrEqual(
       2 * (ROUTES_PER_DESTINATION_MAX + 1) * count * count,
     )

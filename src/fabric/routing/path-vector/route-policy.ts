@@ -68,7 +68,9 @@ export type RoutePolicyRefusal =
   | 'advertiser_not_allowed'
   | 'destination_not_allowed'
 
-/** Why a policy refuses a route, its hops aside; undefined when it does not. Deny overrides allow. */
+/**
+ * Why a policy refuses a route, its hops aside; undefined when it does not. Deny overrides allow.
+ */
 export function policyRefusal(
   policy: RoutePolicy,
   route: Omit<PolicySubject, 'hops'>,

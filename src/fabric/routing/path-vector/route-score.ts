@@ -1,8 +1,9 @@
 /**
  * The order of preference between routes.
  *
- * The order is total and depends only on the routes and the policy. All nodes of a cluster share their routes, so they prefer the same way out, and
- * never send traffic back and forth between each other.
+ * The order is total and depends only on the routes and the policy. All nodes of a cluster share
+ * their routes, so they prefer the same way out, and never send traffic back and forth between each
+ * other.
  */
 import { compareCodePoints, type RouteMetrics } from '../../../wire/index.ts'
 import type { Route } from './route.ts'
@@ -47,7 +48,10 @@ export function tiebreakersOf(route: Ranked, policy: RoutePolicy): TiebreakerVal
 
 export type RouteOrder = (a: Route, b: Route) => number
 
-/** Negative when the first is preferred: by score, the policy's tie-breakers, path, and the own link before a sibling's. */
+/**
+ * Negative when the first is preferred: by score, the policy's tie-breakers, path, and the own link
+ * before a sibling's.
+ */
 export function createRouteOrder(policy: RoutePolicy): RouteOrder {
   const rules = policy.deterministicTiebreakers.flatMap((name) => TIEBREAKERS.get(name) ?? [])
   return (a, b) => {

@@ -539,7 +539,10 @@ describe('selection', () => {
     { weight: 1, arbitrary: fc.record({ kind: fc.constant('purge') }) },
   )
 
-  /** The same rules, without any of the table's arrangements: a plain list, searched and sorted anew for every question. */
+  /**
+   * The same rules, without any of the table's arrangements: a plain list, searched and sorted anew
+   * for every question.
+   */
   function oracle(clock: VirtualEnv['clock']) {
     const order = createRouteOrder(DEFAULT_ROUTE_POLICY)
     let routes: Route[] = []

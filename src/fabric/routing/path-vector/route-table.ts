@@ -1,12 +1,14 @@
 /**
  * The known routes: a few for each destination cluster, in the order of preference.
  *
- *     const table = new RouteTable({ clock, log, onBest }, { clusterId: 'moss', routeTtlSeconds: 30, ... })
+ *     const table = new RouteTable({ clock, log, onBest },
+ *       { clusterId: 'moss', routeTtlSeconds: 30, ... })
  *     table.apply(announcement, { nodeId, clusterId: 'oslo' }, link)     // 'accepted', or why not
  *     table.select('bergen', ['trondheim'])?.nextHop                     // 'oslo'
  *
- * Routes are kept sorted, so that the first one is the answer. The lifetime of a route counts from its receipt, by this node's monotonic clock. The
- * order of arrival decides nothing: a neighbour that floods the table loses its own routes, not those of others.
+ * Routes are kept sorted, so that the first one is the answer. The lifetime of a route counts from
+ * its receipt, by this node's monotonic clock. The order of arrival decides nothing: a neighbour
+ * that floods the table loses its own routes, not those of others.
  */
 import type { Clock, LogScope } from '../../../base/index.ts'
 import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../../wire/index.ts'
@@ -55,7 +57,10 @@ export interface RouteTableOptions {
 export interface RouteSender {
   readonly nodeId: string
   readonly clusterId: string
-  /** Its latest route to a destination replaces the previous one, whatever the path. Otherwise, different paths are different routes. */
+  /**
+   * Its latest route to a destination replaces the previous one, whatever the path. Otherwise,
+   * different paths are different routes.
+   */
   readonly replaces: boolean
 }
 
@@ -167,7 +172,8 @@ export class RouteTable {
     const entry = this.#entries.get(withdrawal.destination.cluster_id)
     if (entry === undefined || !isValidWithdrawal(withdrawal, from.clusterId)) return []
     const peer = from.clusterId === this.#clusterId ? from.nodeId : from.clusterId
-    // A late copy from before the node announced the route again. Clocks of different nodes are not compared.
+    // A late copy from before the node announced the route again. Clocks of different nodes are not
+    // compared.
     const isLate = (route: Route): boolean =>
       route.source === from.nodeId && withdrawal.withdrawn_at < route.advertisedAt
     const removed = this.#removeFrom(
@@ -192,7 +198,10 @@ export class RouteTable {
     return this.#removeFromAll((route) => route.via === nodeId, 'sibling_lost')
   }
 
-  /** A node is gone, but its cluster is not: its routes stay until they expire, and any other node of the cluster may renew them at once. */
+  /**
+   * A node is gone, but its cluster is not: its routes stay until they expire, and any other node
+   * of the cluster may renew them at once.
+   */
   sourceLost(nodeId: string): void {
     for (const { routes } of this.#entries.values())
       for (const route of routes) if (route.source === nodeId) route.source = ''
@@ -219,8 +228,8 @@ export class RouteTable {
   }
 
   /**
-   * The best route that crosses none of the clusters in `avoid` and does not leave through one of the sibling nodes in `avoidNodes`. Does not
-   * allocate.
+   * The best route that crosses none of the clusters in `avoid` and does not leave through one of
+   * the sibling nodes in `avoidNodes`. Does not allocate.
    */
   select(
     destination: string,
@@ -407,7 +416,10 @@ export class RouteTable {
     )
   }
 
-  /** After every change of an entry: updates everything derived from its routes, and reports a change of the best one. */
+  /**
+   * After every change of an entry: updates everything derived from its routes, and reports a
+   * change of the best one.
+   */
   #selectBest(entry: Entry, reason: RouteChangeReason, nowMs: number): void {
     this.#removeExpired(entry, nowMs)
     const { routes, best: previous, destination } = entry
@@ -461,8 +473,9 @@ export class RouteTable {
 }
 
 /**
- * Whether one announcement replaces another to the same destination. That a new path replaces the old one (the implicit withdrawal of BGP, RFC 4271
- * §3.1) is necessary: otherwise, three clusters that each still believe an old route of the next one would send traffic in circles until the last
+ * Whether one announcement replaces another to the same destination. That a new path replaces the
+ * old one (the implicit withdrawal of BGP, RFC 4271 §3.1) is necessary: otherwise, three clusters
+ * that each still believe an old route of the next one would send traffic in circles until the last
  * of these routes has expired.
  */
 function isBefore(held: Route, route: Route, replaces: boolean): boolean {
@@ -474,8 +487,9 @@ function isBefore(held: Route, route: Route, replaces: boolean): boolean {
 }
 
 /**
- * Whether the table has something newer along the same path. Another node of the same cluster, whose epochs count separately, takes over when the
- * node that announced the route has gone, or has been silent for half of its lifetime: so the route outlives the node.
+ * Whether the table has something newer along the same path. Another node of the same cluster,
+ * whose epochs count separately, takes over when the node that announced the route has gone, or has
+ * been silent for half of its lifetime: so the route outlives the node.
  */
 function isStale(route: Route, held: Route, nowMs: number): boolean {
   const isOthers = route.source !== held.source
@@ -487,7 +501,10 @@ function isStale(route: Route, held: Route, nowMs: number): boolean {
   )
 }
 
-/** Removes the worst route of the advertiser with the most routes, so that ways through different neighbours remain. */
+/**
+ * Removes the worst route of the advertiser with the most routes, so that ways through different
+ * neighbours remain.
+ */
 function evictOne(routes: StoredRoute[]): StoredRoute {
   let evictedAt = routes.length - 1
   let most = 0

@@ -12,11 +12,18 @@ export interface Route {
   readonly metrics: RouteMetrics
   /** The neighbouring cluster that announced it. */
   readonly advertiser: string
-  /** The cluster that announced it: the advertiser, or the local cluster when a sibling node did. */
+  /**
+   * The cluster that announced it: the advertiser, or the local cluster when a sibling node did.
+   */
   readonly learnedFrom: string
-  /** The sibling node through which it leaves; undefined when this node has a link to the next hop itself. */
+  /**
+   * The sibling node through which it leaves; undefined when this node has a link to the next hop
+   * itself.
+   */
   readonly via: string | undefined
-  /** The node that sent the message; empty once its link is gone while others to its cluster remain. */
+  /**
+   * The node that sent the message; empty once its link is gone while others to its cluster remain.
+   */
   readonly source: string
   /** Unix seconds by the advertiser's clock: orders its messages, decides no lifetime. */
   readonly advertisedAt: number
@@ -35,7 +42,10 @@ export function isExpired(route: Pick<Route, 'expiresMs'>, nowMs: number): boole
   return nowMs > route.expiresMs
 }
 
-/** Whom this node learned the route from: the neighbouring cluster (as in eBGP), or the node of the own cluster (as in iBGP). */
+/**
+ * Whom this node learned the route from: the neighbouring cluster (as in eBGP), or the node of the
+ * own cluster (as in iBGP).
+ */
 export function peerOf(route: Pick<Route, 'learnedFrom' | 'via'>): string {
   return route.via ?? route.learnedFrom
 }
@@ -62,8 +72,9 @@ export function crosses(path: readonly string[], clusters: readonly string[]): b
 }
 
 /**
- * Seconds the route may live at its receivers: its remaining lifetime here, in whole seconds, so that a route that is passed on at once keeps its
- * number. So a route that is not renewed ends everywhere at about the same time, however often it is passed on.
+ * Seconds the route may live at its receivers: its remaining lifetime here, in whole seconds, so
+ * that a route that is passed on at once keeps its number. So a route that is not renewed ends
+ * everywhere at about the same time, however often it is passed on.
  */
 export function remainingTtlSeconds(
   { receivedMs, ttlSeconds }: Pick<Route, 'receivedMs' | 'ttlSeconds'>,

@@ -1,4 +1,7 @@
-/** The planning of one message: asks the sources of paths in turn, and notes what each of them answered. */
+/**
+ * The planning of one message: asks the sources of paths in turn, and notes what each of them
+ * answered.
+ */
 import { compareCodePoints } from '../../../wire/index.ts'
 import type { PathConditions } from '../graph/path-conditions.ts'
 import type { Neighbor } from '../neighbor.ts'
@@ -86,7 +89,10 @@ export class NextHopSearch {
     }
   }
 
-  /** Over a link of this node, or of another node of the cluster that reports one; that costs one more hop. */
+  /**
+   * Over a link of this node, or of another node of the cluster that reports one; that costs one
+   * more hop.
+   */
   #byLinkState(): NextHop | undefined {
     const { linkState } = this.#ports
     if (linkState === undefined) return undefined
@@ -205,7 +211,8 @@ export class NextHopSearch {
     }
     if (first !== undefined)
       return this.#choose('fallback', [this.#clusterId, first.clusterId], first.nodeId)
-    // In a large cluster, not every node is linked to one at the border, or receives its routes; another node may be. It costs a hop.
+    // In a large cluster, not every node is linked to one at the border, or receives its routes;
+    // another node may be. It costs a hop.
     const mayAsk = this.#message.hopsLeft > 1 && this.#ports.hasUnlinkedSiblings?.() === true
     const sibling = mayAsk ? this.#sibling(() => true) : undefined
     return sibling === undefined
@@ -222,7 +229,9 @@ export class NextHopSearch {
     this.#steps.push({ step, outcome, path })
   }
 
-  /** Explains why a search found nothing: by the fault of the path that it finds without conditions. */
+  /**
+   * Explains why a search found nothing: by the fault of the path that it finds without conditions.
+   */
   #refuseWithoutPath(
     step: PlanStepName,
     find: FindPath,

@@ -2,7 +2,10 @@
 import { compareCodePoints } from '../../../wire/index.ts'
 import type { PlannerPeer } from './ports.ts'
 
-/** Assumed load of a node that has not reported any: higher than all reported ones, except of nodes in trouble. */
+/**
+ * Assumed load of a node that has not reported any: higher than all reported ones, except of nodes
+ * in trouble.
+ */
 const LOAD_UNKNOWN = 1_000
 
 /** The one with less load first, then the nearer one, then by name. */

@@ -1,6 +1,6 @@
 /**
- * A plan: the next hop of a message for a cluster, and why others were not chosen. The names are those on the wire, since traces and errors contain
- * them.
+ * A plan: the next hop of a message for a cluster, and why others were not chosen. The names are
+ * those on the wire, since traces and errors contain them.
  */
 
 export type PlanReason =
@@ -54,7 +54,10 @@ export interface Plan {
   readonly next_cluster: string | null
   /** The node to send to; null when the message can not be forwarded. */
   readonly next_peer_url: string | null
-  /** From the local cluster to the target; for a plan that failed, the path that could not be used, or empty. */
+  /**
+   * From the local cluster to the target; for a plan that failed, the path that could not be used,
+   * or empty.
+   */
   readonly planned_path: readonly string[]
   /** The clusters visited, the local one included if the message goes on. */
   readonly federation_path: readonly string[]
@@ -64,7 +67,10 @@ export interface Plan {
   readonly steps: readonly PlanStep[]
 }
 
-/** A plan without a next hop. @param path the one that could not be used */
+/**
+ * A plan without a next hop.
+ * @param path the one that could not be used
+ */
 export function failedPlan(
   reason: PlanReason,
   target: string,

@@ -626,7 +626,8 @@ describe('every plan', () => {
           for (const cluster of visited) expect(path).not.toContain(cluster)
           expect(given.links).toContain(peer)
           expect(asked.visitedNodes).not.toContain(peer)
-          // A node of the own cluster only stands in for a link to the next cluster, and takes a hop.
+          // A node of the own cluster only stands in for a link to the next cluster, and takes a
+          // hop.
           const isDetour = clusterOf(peer) === 'a'
           if (!isDetour) expect(clusterOf(peer)).toBe(next)
           expect(path.length - 1 + Number(isDetour)).toBeLessThanOrEqual(budget)

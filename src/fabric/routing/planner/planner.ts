@@ -1,13 +1,14 @@
 /**
  * The next-hop planner: selects the node that gets a message for another cluster next.
  *
- * The sources of paths are asked in turn: link-state, path-vector, the graph of connected clusters, the links themselves. Each must offer a path
- * over an existing link that avoids the clusters the message has visited. If one has none, the next is asked; the reason is remembered, and
- * reported if no source has a path. A node that uses hubs hands them what it cannot place. The last attempt is a guess: a neighbour that may know
- * more.
+ * The sources of paths are asked in turn: link-state, path-vector, the graph of connected clusters,
+ * the links themselves. Each must offer a path over an existing link that avoids the clusters the
+ * message has visited. If one has none, the next is asked; the reason is remembered, and reported
+ * if no source has a path. A node that uses hubs hands them what it cannot place. The last attempt
+ * is a guess: a neighbour that may know more.
  *
- * Plans are not cached. Making one takes a few microseconds (the protocols cache their paths), and a cached plan would have to be dropped with
- * every change of links, loads and routes.
+ * Plans are not cached. Making one takes a few microseconds (the protocols cache their paths), and
+ * a cached plan would have to be dropped with every change of links, loads and routes.
  */
 import { NextHopSearch } from './next-hop-search.ts'
 import { failedPlan, type Plan, type PlanReason, type PlanStepName } from './plan.ts'
@@ -59,7 +60,10 @@ export class Planner {
     return plan
   }
 
-  /** The plan that a message would get now, without counting it or advancing the rotation of equal paths. */
+  /**
+   * The plan that a message would get now, without counting it or advancing the rotation of equal
+   * paths.
+   */
   preview(request: PlanRequest): Plan {
     return this.#search(request, false)
   }

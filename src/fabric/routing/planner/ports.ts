@@ -30,13 +30,17 @@ export interface PlannerPorts {
   readonly graph: Pick<PathRouter, 'findOptimalPath'>
   /** Linked nodes of a cluster, of the own one too, in any order; this node is not among them. */
   connectedPeers(clusterId: string): Iterable<PlannerPeer>
-  /** Whether the own cluster has nodes without a link to this one: then the linked ones may know more. Default: no. */
+  /**
+   * Whether the own cluster has nodes without a link to this one: then the linked ones may know
+   * more. Default: no.
+   */
   readonly hasUnlinkedSiblings?: () => boolean
   /** All linked nodes that may be asked for a way when none is known, in any order. */
   neighbors(): Iterable<Neighbor>
   /**
-   * The hub that leads to all clusters this node knows no way to, for a message that has passed these nodes; undefined: none is linked, or the message
-   * comes from one. Absent: this node uses no hubs.
+   * The hub that leads to all clusters this node knows no way to, for a message that has passed
+   * these nodes; undefined: none is linked, or the message comes from one. Absent: this node uses
+   * no hubs.
    */
   hub?(visitedNodes: readonly string[]): Neighbor | undefined
 }

@@ -1,8 +1,9 @@
 /**
  * Route keys by gossip: a cluster sends its neighbours the keys that verify its messages.
  *
- * The announcement itself is not signed. It is believed only from nodes of the cluster it names, so it is only as reliable as the identification of
- * linked nodes. Keys learned in this way end by their own lifetime, not with the announcement.
+ * The announcement itself is not signed. It is believed only from nodes of the cluster it names, so
+ * it is only as reliable as the identification of linked nodes. Keys learned in this way end by
+ * their own lifetime, not with the announcement.
  */
 import type { Cancel, Clock, LogScope, Timers } from '../../../base/index.ts'
 import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
@@ -76,7 +77,9 @@ export class KeyGossip {
     this.#send(this.#deps.links.connected())
   }
 
-  /** The same, if the keys have changed since they were last sent; does nothing before the start. */
+  /**
+   * The same, if the keys have changed since they were last sent; does nothing before the start.
+   */
   announceChange(): void {
     if (this.#cancelInterval !== undefined && this.#currentKeys() !== this.#lastSent)
       this.announce()

@@ -3,7 +3,10 @@ import type { RouteCrypto } from './ports.ts'
 
 const DIGITS = 16
 
-/** `route_key_` and the first 16 hex digits of the SHA-256 over the raw public key. @param publicKey 32 bytes in hex */
+/**
+ * `route_key_` and the first 16 hex digits of the SHA-256 over the raw public key.
+ * @param publicKey 32 bytes in hex
+ */
 export function routeKeyId(publicKey: string, crypto: Pick<RouteCrypto, 'sha256Hex'>): string {
   return `route_key_${crypto.sha256Hex(bytesOf(publicKey)).slice(0, DIGITS)}`
 }

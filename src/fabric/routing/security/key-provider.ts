@@ -111,7 +111,8 @@ export interface FileKeyProviderDeps {
 }
 
 /**
- * The keys of a file, which is read again when it has changed. A file with an error changes nothing: either all of it is used, or none.
+ * The keys of a file, which is read again when it has changed. A file with an error changes
+ * nothing: either all of it is used, or none.
  */
 export function createFileKeyProvider({ file, log, parse }: FileKeyProviderDeps): KeyProvider {
   let loaded: string | undefined

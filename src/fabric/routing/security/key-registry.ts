@@ -1,14 +1,16 @@
 /**
  * The public keys that verify the messages of clusters.
  *
- * Keys come from the configuration, from a key provider and from gossip; the key with which this node signs is added. The first two sources are the
- * operator's: with pinning, a cluster whose keys the operator has set accepts none from gossip, and those it had from there are dropped.
+ * Keys come from the configuration, from a key provider and from gossip; the key with which this
+ * node signs is added. The first two sources are the operator's: with pinning, a cluster whose keys
+ * the operator has set accepts none from gossip, and those it had from there are dropped.
  *
- * A cluster whose keys have all expired is remembered as lapsed: if it used to sign with known keys, the key inside a message proves nothing. To
- * make a node forget it, the operator removes it from the list; to distrust it, the operator lists it without keys.
+ * A cluster whose keys have all expired is remembered as lapsed: if it used to sign with known
+ * keys, the key inside a message proves nothing. To make a node forget it, the operator removes it
+ * from the list; to distrust it, the operator lists it without keys.
  *
- * The size is limited. With too many clusters, new ones from gossip are refused; the operator's replace those. Within a cluster, the gossip key
- * that was announced longest ago is replaced.
+ * The size is limited. With too many clusters, new ones from gossip are refused; the operator's
+ * replace those. Within a cluster, the gossip key that was announced longest ago is replaced.
  */
 import type { Clock } from '../../../base/index.ts'
 import { compareCodePoints, type RouteKey } from '../../../wire/index.ts'
@@ -66,11 +68,17 @@ export interface RefusedKey {
 
 /** The operations of a key provider. */
 export interface KeyWriter {
-  /** Adds a key or replaces the one of the same id. @param primary whether it becomes the key tried first; by default yes */
+  /**
+   * Adds a key or replaces the one of the same id.
+   * @param primary whether it becomes the key tried first; by default yes
+   */
   register(clusterId: string, key: KeyDraft, primary?: boolean): 'registered' | KeyRefusal
   /** The key becomes primary; the old primary key expires after the overlap. */
   rotate(clusterId: string, key: KeyDraft, overlapSeconds?: number): 'registered' | KeyRefusal
-  /** Makes these the keys from this source. Other keys from it are removed, and clusters left without any are forgotten. */
+  /**
+   * Makes these the keys from this source. Other keys from it are removed, and clusters left
+   * without any are forgotten.
+   */
   replace(document: KeyDocument): RefusedKey[]
   activeKeys(clusterId: string): readonly RouteKey[]
 }
@@ -201,7 +209,10 @@ export class KeyRegistry {
       if (this.isPinned(clusterId)) this.#dropGossipKeys(clusterId, cluster)
   }
 
-  /** Removes keys that have ended; returns their number. @param clusterId only of this cluster */
+  /**
+   * Removes keys that have ended; returns their number.
+   * @param clusterId only of this cluster
+   */
   purge(only?: string): number {
     let purged = 0
     for (const clusterId of only === undefined ? [...this.#clusters.keys()] : [only]) {
@@ -347,7 +358,8 @@ export class KeyRegistry {
     const held = cluster.keys.get(keyId)
     const same = held?.key.public_key === publicKey ? held : undefined
     const { added_at = this.#clock.wall(), expires_at: given = null } = draft
-    // Nodes of a cluster learn of a rotation one after another: those that have not yet must not make the old key valid again.
+    // Nodes of a cluster learn of a rotation one after another: those that have not yet must not
+    // make the old key valid again.
     const expires_at =
       source === 'gossip' && same !== undefined ? earlierEnd(same.key.expires_at, given) : given
     cluster.keys.delete(keyId)
@@ -419,7 +431,9 @@ export class KeyRegistry {
     return refusals
   }
 
-  /** Removes the keys from a source that it no longer lists, and forgets its clusters without keys. */
+  /**
+   * Removes the keys from a source that it no longer lists, and forgets its clusters without keys.
+   */
   #removeUnlisted(source: KeySource, listed: ReadonlyMap<string, readonly string[]>): void {
     for (const [clusterId, cluster] of [...this.#clusters]) {
       const ids = listed.get(clusterId)

@@ -1,8 +1,9 @@
 /**
  * Route keys across a restart: keys from gossip and providers are saved in a store.
  *
- * Loading a snapshot adds keys, and never replaces known ones. Keys of the configuration, and the own one, are not loaded: the configuration itself
- * has the present ones. Clusters whose keys have all expired are listed without keys.
+ * Loading a snapshot adds keys, and never replaces known ones. Keys of the configuration, and the
+ * own one, are not loaded: the configuration itself has the present ones. Clusters whose keys have
+ * all expired are listed without keys.
  */
 import { isObject } from '../../../base/index.ts'
 import {
@@ -18,7 +19,11 @@ import type { KeySnapshotStore } from './ports.ts'
 /** Its key in the store. */
 const ROUTE_KEYS_SNAPSHOT_KEY = 'fabric.route_keys.snapshot'
 
-/** Removes expired keys, and saves the others. Returns their number. @param now Unix seconds. @throws what the store throws */
+/**
+ * Removes expired keys, and saves the others. Returns their number.
+ * @param now Unix seconds.
+ * @throws what the store throws
+ */
 export async function saveRouteKeys(
   registry: KeyRegistry,
   store: KeySnapshotStore,
@@ -30,7 +35,10 @@ export async function saveRouteKeys(
   return count
 }
 
-/** JSON with sorted keys. @param now Unix seconds */
+/**
+ * JSON with sorted keys.
+ * @param now Unix seconds
+ */
 function routeKeySnapshot(registry: KeyRegistry, now: number): string {
   const clusters = registry.clusterIds().map((clusterId) => {
     const keys = registry.explain(clusterId).keys.filter(({ active }) => active)
@@ -60,7 +68,8 @@ function exact(seconds: number): RawJson {
  *
  * @param hasProvider whether there still is a key provider; without one, its keys are left out
  * @param now Unix seconds
- * @throws SyntaxError or TypeError when the snapshot can not be understood, and what the store throws; then nothing was added
+ * @throws SyntaxError or TypeError when the snapshot can not be understood, and what the store
+ *   throws; then nothing was added
  */
 export async function restoreRouteKeys(
   registry: KeyRegistry,

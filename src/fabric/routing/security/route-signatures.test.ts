@@ -289,7 +289,10 @@ describe('mutated messages', () => {
 
 type Random = ReturnType<typeof createSeededRandom>
 
-/** The message with one of its values changed a little: text by one character, a number by a little or much, a list by one element. */
+/**
+ * The message with one of its values changed a little: text by one character, a number by a little
+ * or much, a list by one element.
+ */
 function mutate(message: RouteMessage, random: Random): RouteMessage {
   const copy = JSON.parse(JSON.stringify(message)) as Record<string, unknown>
   const places: [Record<string, unknown>, string][] = []
@@ -343,7 +346,10 @@ function text(value: string, random: Random, alphabet = 'abcdefghij zü\\"'): st
   )
 }
 
-/** Whether nothing that counts was changed: a signature does not cover the order of tags, nor the key it came with. */
+/**
+ * Whether nothing that counts was changed: a signature does not cover the order of tags, nor the
+ * key it came with.
+ */
 function sameMeaning(a: RouteMessage, b: RouteMessage): boolean {
   return (
     a.signature === b.signature &&

@@ -5,7 +5,8 @@
  *     signatures.sign(announcement)     // with the own key
  *     signatures.verify(announcement)   // 'ok', or why it is not believed
  *
- * A signature covers one hop: the advertiser signs what it sends its neighbour, whatever it received itself.
+ * A signature covers one hop: the advertiser signs what it sends its neighbour, whatever it
+ * received itself.
  */
 import {
   announcementSigningText,
@@ -67,7 +68,10 @@ export class RouteSignatures {
     this.setSeed(options.seed)
   }
 
-  /** The message with signature and key; unchanged without a signing key. @throws TypeError for numbers that are not finite */
+  /**
+   * The message with signature and key; unchanged without a signing key.
+   * @throws TypeError for numbers that are not finite
+   */
   sign<M extends RouteMessage>(message: M): M {
     if (this.#signer === undefined) return message
     this.#signed++

@@ -97,7 +97,8 @@ describe('rotation under load', () => {
           sampleAnnouncement('lyon bergen', { at: env.clock.wall(), epoch: step }),
         ),
       )
-      // What was signed up to two seconds ago arrives now, after the news of a rotation that was announced since.
+      // What was signed up to two seconds ago arrives now, after the news of a rotation that was
+      // announced since.
       const arriving = inFlight.length > 20 ? inFlight.shift() : undefined
       if (arriving !== undefined) {
         const verdict = oslo.signatures.verify(arriving)

@@ -1,13 +1,16 @@
 /**
- * Decides which route messages are believed: combines signatures, the keys of other clusters, and the ways in which those keys are learned.
+ * Decides which route messages are believed: combines signatures, the keys of other clusters, and
+ * the ways in which those keys are learned.
  *
- *     const trust = new RouteTrust({ env, crypto, links, provider, store }, { clusterId, config, seed, keys, ... })
+ *     const trust = new RouteTrust({ env, crypto, links, provider, store },
+ *       { clusterId, config, seed, keys, ... })
  *     await trust.restore()            // before gossip begins
  *     trust.start()
  *     new RouteControl({ ..., security: trust.signatures }, ...)
  *     trust.receiveKeys(announcement, senderId)
  *
- * Without a registry (`keys: null`), no keys are learned or announced, and only the key inside a message can verify it.
+ * Without a registry (`keys: null`), no keys are learned or announced, and only the key inside a
+ * message can verify it.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
@@ -30,10 +33,15 @@ export interface RouteTrustDeps {
   readonly store: KeySnapshotStore | null
 }
 
-/** Options that can be changed while the node runs. Null clears one; missing ones stay as they are. */
+/**
+ * Options that can be changed while the node runs. Null clears one; missing ones stay as they are.
+ */
 export interface RouteTrustChanges {
   readonly config?: RouteSecurityConfig | null
-  /** Ed25519 seed that signs, 32 bytes in hex. With a registry, its public key becomes the primary one of the own cluster. */
+  /**
+   * Ed25519 seed that signs, 32 bytes in hex. With a registry, its public key becomes the primary
+   * one of the own cluster.
+   */
   readonly seed?: string | null
   /** The configured keys. Null: no registry. */
   readonly keys?: KeyDocument | null
@@ -243,7 +251,10 @@ export class RouteTrust {
     this.#applyOwnKey()
   }
 
-  /** The signing key belongs to the own cluster, whether the configuration lists it or not. A listed one keeps its configured lifetime. */
+  /**
+   * The signing key belongs to the own cluster, whether the configuration lists it or not. A listed
+   * one keeps its configured lifetime.
+   */
   #applyOwnKey(): void {
     const now = this.#deps.env.clock.wall()
     this.#previousKeys = this.#previousKeys.filter(

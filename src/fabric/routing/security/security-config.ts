@@ -7,7 +7,8 @@ export interface RouteSecurityConfig {
   /** A signed message that names another algorithm is refused. */
   readonly signatureAlgorithm: string
   /**
-   * If no key of a cluster is known, accept the one inside its message. That proves that the message is intact, but not who sent it.
+   * If no key of a cluster is known, accept the one inside its message. That proves that the
+   * message is intact, but not who sent it.
    */
   readonly allowEmbeddedKeys: boolean
 }

@@ -1,4 +1,7 @@
-/** `/catalog`, `/queues/…` and `/systems`: what can be called, heard and worked on, and what systems show. */
+/**
+ * `/catalog`, `/queues/…` and `/systems`: what can be called, heard and worked on, and what systems
+ * show.
+ */
 import { managementAnswers, type SystemRow } from '../../../wire/index.ts'
 import { pathParameter, queryText } from '../../route.ts'
 import { PAGE_QUERY, pageOf } from '../pages.ts'

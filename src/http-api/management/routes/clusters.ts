@@ -1,4 +1,7 @@
-/** `/topology` and `/routes/…`: what hangs together, which way messages take, who would get one, and what systems explain. */
+/**
+ * `/topology` and `/routes/…`: what hangs together, which way messages take, who would get one, and
+ * what systems explain.
+ */
 import { managementAnswers } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { queryText, requiredQuery } from '../../route.ts'

@@ -1,4 +1,7 @@
-/** `/health`: how fabric, clusters and nodes are, and why. `/problems` has the same causes, each once and with all that is known of it. */
+/**
+ * `/health`: how fabric, clusters and nodes are, and why. `/problems` has the same causes, each
+ * once and with all that is known of it.
+ */
 import {
   type HealthCause,
   type HealthOf,

@@ -1,4 +1,7 @@
-/** `/queues/…/messages` and `/queues/…/dead-letters`: what is in a queue, for those who may change it. */
+/**
+ * `/queues/…/messages` and `/queues/…/dead-letters`: what is in a queue, for those who may change
+ * it.
+ */
 import { managementAnswers } from '../../../wire/index.ts'
 import { pathParameter, queryText } from '../../route.ts'
 import { askedPage, PAGE_QUERY, pageAfter } from '../pages.ts'

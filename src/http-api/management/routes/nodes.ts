@@ -49,7 +49,8 @@ export function nodeRoutes({ views }: ManagementContext): ManagementRoute[] {
           as === 'columns' ? COLUMN_ROWS_MAX : LIMIT_MAX,
         )
         if (as === 'rows') return { nodes: rows, page }
-        // A part of the list would take the place of the whole in what is kept for the next who asks.
+        // A part of the list would take the place of the whole in what is kept for the next who
+        // asks.
         const columnsOf = rows === all ? columnsOfAll : createNodeColumns()
         return new LargeMembers(['"columns":', columnsOf(rows), `,"page":${JSON.stringify(page)}`])
       },

@@ -8,7 +8,10 @@ export const RANGE_QUERY = {
   to: 'Until this time; without it until now',
 } as const
 
-/** @param otherwise seconds until now. @throws RequestRefusal 400 */
+/**
+ * @param otherwise seconds until now.
+ * @throws RequestRefusal 400
+ */
 export function rangeOf(
   request: ManagementRequest,
   otherwise: number,

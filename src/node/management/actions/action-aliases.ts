@@ -1,4 +1,7 @@
-/** Further paths of actions on nodes, by what they are about. They concern the node that is asked, unless the body has the `node_id` of another one. */
+/**
+ * Further paths of actions on nodes, by what they are about. They concern the node that is asked,
+ * unless the body has the `node_id` of another one.
+ */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
 import type { ManagementCommand, ManagementOrder } from '../../../http-api/index.ts'
@@ -27,7 +30,10 @@ const ALIASES: readonly ActionAlias[] = [
   { path: '/resolver/resync', action: 'resync-resolver' },
 ]
 
-/** @param nodeId of this node. @param commandOf serves the path that the table gives an action */
+/**
+ * @param nodeId of this node.
+ * @param commandOf serves the path that the table gives an action
+ */
 export function aliasCommands(
   nodeId: string,
   table: ActionTable,

@@ -1,6 +1,7 @@
 /**
- * What was ordered in the last day: an order that is repeated under its key gets the first answer, and one that was under way when the node was
- * killed is found again. Kept in the storage of the node, where it has one.
+ * What was ordered in the last day: an order that is repeated under its key gets the first answer,
+ * and one that was under way when the node was killed is found again. Kept in the storage of the
+ * node, where it has one.
  */
 import { createHash } from 'node:crypto'
 import type { Clock, Env, LogScope } from '../../../base/index.ts'
@@ -56,7 +57,10 @@ export class ActionJournal {
     this.#log = log.scope('fabric.monitoring')
   }
 
-  /** Takes up what was kept. @param resume ends what had begun when the node was killed */
+  /**
+   * Takes up what was kept.
+   * @param resume ends what had begun when the node was killed
+   */
   async open(keys: Keys, resume: Resume): Promise<void> {
     this.#keys = keys
     const nowMs = this.#clock.wall() * 1000
@@ -104,7 +108,8 @@ export class ActionJournal {
   async #begin(key: string, begun: Kept, work: Work): Promise<Outcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
     const planned = await work.plan?.()
-    // Also after a refused preview: what the order lacked, such as a queue of another node, can appear before it runs.
+    // Also after a refused preview: what the order lacked, such as a queue of another node, can
+    // appear before it runs.
     const kept = { ...begun, plan: planned === undefined ? null : planOf(begun.order, planned) }
     await this.#keep(key, kept)
     return this.#end(key, kept, work.run)
@@ -124,7 +129,10 @@ export class ActionJournal {
     return outcome
   }
 
-  /** An operator may want to free a disk that is full: what can not be kept is done all the same. @param kept undefined: nothing any more */
+  /**
+   * An operator may want to free a disk that is full: what can not be kept is done all the same.
+   * @param kept undefined: nothing any more
+   */
   async #keep(key: string, kept: Kept | undefined): Promise<void> {
     try {
       if (kept === undefined) await this.#keys?.remove(NAMESPACE, key)

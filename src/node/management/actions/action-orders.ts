@@ -1,8 +1,9 @@
 /**
- * Orders that people give through this node. Each is carried out where the thing is that it is about.
+ * Orders that people give through this node. Each is carried out where the thing is that it is
+ * about.
  *
- * Another node gets no more than the number of an order, and asks the node that gave it what it says. So nobody can change a node by a call, and it
- * knows who is behind the order.
+ * Another node gets no more than the number of an order, and asks the node that gave it what it
+ * says. So nobody can change a node by a call, and it knows who is behind the order.
  */
 import type { Clock, Random } from '../../../base/index.ts'
 import {
@@ -27,7 +28,10 @@ import {
 } from './order.ts'
 import { type ActionRequest, actionRequest } from './request.ts'
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type ActionAnswers = DrainAnswers &
   TargetAnswers & {
     /** Carries out what another node has ordered. */
@@ -72,7 +76,10 @@ export class ActionOrders {
   readonly #earlierDrains: EarlierDrains
   /** By number. The nodes that they are for may ask for them. */
   readonly #sentOrders = new Map<string, SentOrder>()
-  /** Nodes that carry out an order, by its key: a repetition is for the same ones, also if the thing is gone by then. */
+  /**
+   * Nodes that carry out an order, by its key: a repetition is for the same ones, also if the thing
+   * is gone by then.
+   */
   readonly #nodesByKey = new Map<string, readonly string[]>()
 
   constructor(deps: ActionOrdersDeps) {
@@ -145,7 +152,10 @@ export class ActionOrders {
     return { ...order, id: env.random.ulid(), node_id: nodeId, at: env.clock.wall() }
   }
 
-  /** An order without input, reason or permissions: for denied requests, and for drains of release 0.2.0. */
+  /**
+   * An order without input, reason or permissions: for denied requests, and for drains of release
+   * 0.2.0.
+   */
   #plainOrder(target: Target) {
     const { env, nodeId } = this.#deps
     return {
@@ -253,7 +263,8 @@ export class ActionOrders {
     const { asking, env, nodeId, refusalOf, runner } = this.#deps
     const sent = await asking.ask(from, 'sentAction', id)
     if (sent?.node_id !== nodeId) return refused(403, `${from} has given it no such order`)
-    // Actions compare it with the times of messages here, and the clock of the other node may be wrong.
+    // Actions compare it with the times of messages here, and the clock of the other node may be
+    // wrong.
     const order = { ...sent, at: env.clock.wall() }
     // Else a cluster could do what its clients may not call.
     const fun = `${order.subject}_${order.action.replaceAll('-', '_')}`

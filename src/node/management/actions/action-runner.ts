@@ -1,4 +1,7 @@
-/** Carries out orders on the node that they concern: it checks them, runs the action, and has the record on disk before the answer. */
+/**
+ * Carries out orders on the node that they concern: it checks them, runs the action, and has the
+ * record on disk before the answer.
+ */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
 import { type KeyValueStore, type Promised, StorageError } from '../../../storage/index.ts'
@@ -43,7 +46,10 @@ export class ActionRunner {
     this.#journal = new ActionJournal(deps.env)
   }
 
-  /** Ends what was under way when the node was killed. @param keys where the node keeps something */
+  /**
+   * Ends what was under way when the node was killed.
+   * @param keys where the node keeps something
+   */
   open(keys: Pick<Promised<KeyValueStore>, 'list' | 'put' | 'remove'>): Promise<void> {
     return this.#journal.open(keys, (order, plan) => this.#resume(order, plan))
   }
@@ -201,7 +207,10 @@ export class ActionRunner {
     return refusal
   }
 
-  /** In the audit. @returns its id */
+  /**
+   * In the audit.
+   * @returns its id
+   */
   async record(order: ActionOrder, outcome: Outcome, via?: string): Promise<string> {
     const { audit, table } = this.#deps
     const { action, actor, address, cluster_id: clusterId, id, reason, subject, target } = order

@@ -1,4 +1,7 @@
-/** All that can be done through a node: what its systems declare, and what every node lets be done to itself. */
+/**
+ * All that can be done through a node: what its systems declare, and what every node lets be done
+ * to itself.
+ */
 import { type Static, type TObject, type TSchema, Type } from 'typebox'
 import { RequestRefusal } from '../../../http-api/index.ts'
 import type { ActionDefinition, ActionSubject } from '../../../systems/contract/index.ts'
@@ -71,7 +74,10 @@ export class ActionTable {
     return this.#off.has(subject) || this.#off.has(`${subject}.${name}`)
   }
 
-  /** An action ready to be sent. @param url of the only monitoring service that can do it */
+  /**
+   * An action ready to be sent.
+   * @param url of the only monitoring service that can do it
+   */
   call(
     subject: string,
     id: string,
@@ -139,7 +145,8 @@ function listed(
   const { confirm = false, description, input = {}, name, needsReason, offeredWhen } = definition
   const { isRare = false, permission, subject, title, undoneBy } = definition
   const schema = Type.Object({ ...input })
-  // In a statement of its own: inside the cast, the compiler takes seconds to infer the schema from the result.
+  // In a statement of its own: inside the cast, the compiler takes seconds to infer the schema from
+  // the result.
   const body: FrameSchema<unknown> = frameSchema<TSchema>(
     Type.Object({ ...input, ...actionRequest }),
   )
@@ -164,7 +171,10 @@ function listed(
   }
 }
 
-/** A command of its own has an option for each member, `mpreg act` has `--input`. Lists repeat the option. */
+/**
+ * A command of its own has an option for each member, `mpreg act` has `--input`. Lists repeat the
+ * option.
+ */
 function optionsOf(name: string, value: unknown, isOwnCommand: boolean): string[] {
   if (value === undefined || value === null) return []
   return [value].flat().flatMap((one) => {

@@ -10,7 +10,10 @@ import { type ActionOrder, type Refused, refused, whatOf } from './order.ts'
 
 export type Target = Pick<ActionOrder, 'cluster_id' | 'name' | 'target'>
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type TargetAnswers = {
   /** See {@link ActionSubject.partOf}. */
   partOf(question: { readonly subject: string; readonly name: string }): string | undefined
@@ -34,7 +37,10 @@ export class ActionTargets {
     this.answers = { partOf: ({ name, subject }) => this.#partHere(subject, name) }
   }
 
-  /** @param asked `CLUSTER/NAME`, or the name alone for this cluster; a name or URL of a node. @throws RequestRefusal where several nodes have the name */
+  /**
+   * @param asked `CLUSTER/NAME`, or the name alone for this cluster; a name or URL of a node.
+   * @throws RequestRefusal where several nodes have the name
+   */
   resolve(subject: string, asked: string): Target {
     const { actions, clusterId, nodes } = this.#deps
     if (subject === 'node') {

@@ -22,7 +22,10 @@ type DrainOutcome =
   | { readonly status: 'applied' | 'accepted' | 'unchanged'; readonly drain: DrainState | null }
   | Refused
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type DrainAnswers = {
   takeOrder(question: { readonly from: string; readonly id: string }): Promise<DrainOutcome>
   orderGiven(id: string): DrainOrder | undefined

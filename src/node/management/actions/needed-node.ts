@@ -1,4 +1,7 @@
-/** Whether others need a node: as the last one of its cluster, for a majority, or as the only way to another cluster. */
+/**
+ * Whether others need a node: as the last one of its cluster, for a majority, or as the only way to
+ * another cluster.
+ */
 import { isSameNodeUrl } from '../../../base/index.ts'
 import type { Majority } from '../../../systems/contract/index.ts'
 import type { ClusterEdge, NodeDetail, NodeRow } from '../../../wire/index.ts'
@@ -24,7 +27,10 @@ export interface NodeReport {
   readonly answer: Pick<NodeDetail, 'drain' | 'links' | 'status'>
 }
 
-/** The nodes as they report themselves. Gossip is late: of two drained one after the other, the second must know of the first. */
+/**
+ * The nodes as they report themselves. Gossip is late: of two drained one after the other, the
+ * second must know of the first.
+ */
 export function reportedRows(
   nodes: readonly NodeRow[],
   reports: readonly NodeReport[],
@@ -37,7 +43,9 @@ export function reportedRows(
   })
 }
 
-/** The first reason against taking this node out of service, with what to do; undefined: it can go. */
+/**
+ * The first reason against taking this node out of service, with what to do; undefined: it can go.
+ */
 export function neededBecause(facts: NeededNodeFacts): string | undefined {
   const { clusterId, nodeId, nodes } = facts
   const isWorking = (row: NodeRow): boolean =>

@@ -1,4 +1,7 @@
-/** An order to do something, as it goes from the node that was asked to the one that it concerns, and what became of it. */
+/**
+ * An order to do something, as it goes from the node that was asked to the one that it concerns,
+ * and what became of it.
+ */
 import { describeThrown } from '../../../base/index.ts'
 import type { ActionCall, ActionPermission, RefusalReason, Subject } from '../../../wire/index.ts'
 

@@ -1,4 +1,6 @@
-/** The actions of a running node: the table of all, and what carries them out here or sends them on. */
+/**
+ * The actions of a running node: the table of all, and what carries them out here or sends them on.
+ */
 import type { ManagementCommand } from '../../../http-api/index.ts'
 import type { ActionSubject } from '../../../systems/contract/index.ts'
 import type { AuditRecord, NodeRow } from '../../../wire/index.ts'

@@ -56,14 +56,20 @@ export function actionRequest(
   }
 }
 
-/** Members that are null count as left out. @throws RequestRefusal 400 */
+/**
+ * Members that are null count as left out.
+ * @throws RequestRefusal 400
+ */
 function withoutNulls(body: unknown): Body {
   if (body === undefined || body === null) return {}
   if (!isObject(body)) throw new RequestRefusal(400, 'the body must be a JSON object')
   return Object.fromEntries(Object.entries(body).filter(([, value]) => value !== null))
 }
 
-/** The action that a body asks for: a drain of release 0.2.0 may be an undrain. @throws RequestRefusal 400 */
+/**
+ * The action that a body asks for: a drain of release 0.2.0 may be an undrain.
+ * @throws RequestRefusal 400
+ */
 function resolveAction(
   action: ListedAction,
   body: Body,

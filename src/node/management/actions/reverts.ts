@@ -1,4 +1,7 @@
-/** Takes back what a record is about, with the action that the record names: on whatever node that is, and once. */
+/**
+ * Takes back what a record is about, with the action that the record names: on whatever node that
+ * is, and once.
+ */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
 import {

@@ -133,7 +133,8 @@ describe('routes of a node', () => {
     })
     const second = await action('route-policy').run(first.undo?.input as Record<string, unknown>)
     expect(second.undo?.input as Record<string, unknown>).toEqual(input)
-    // As before: a policy without conditions would make its settings differ from those of other nodes.
+    // As before: a policy without conditions would make its settings differ from those of other
+    // nodes.
     expect(routing.policies.fabricRoutePolicy).toBeNull()
     expect(
       await action('route-policy').preview({ direction: 'export', allowed_destinations: [] }),

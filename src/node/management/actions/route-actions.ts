@@ -1,4 +1,7 @@
-/** What operators do to the routes of a node to other clusters. What they change ends with the process; the settings say what holds after a restart. */
+/**
+ * What operators do to the routes of a node to other clusters. What they change ends with the
+ * process; the settings say what holds after a restart.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { type Static, type TObject, Type } from 'typebox'
 import { counted } from '../../../base/index.ts'
@@ -189,7 +192,10 @@ function notWithdrawn(name: string, cluster: string): string {
   return `the routes of ${name} to ${cluster} are not withdrawn`
 }
 
-/** @returns neighbouring clusters that have the routes. @throws Error where there are none, and NeededError for clusters without another way */
+/**
+ * @returns neighbouring clusters that have the routes.
+ * @throws Error where there are none, and NeededError for clusters without another way
+ */
 function withdrawable(
   { edges, running }: NodeControl,
   cluster: string,
@@ -216,7 +222,10 @@ function withdrawable(
   return receivers
 }
 
-/** @returns clusters that are not on the map of links. @throws NeededError where they could not be reached */
+/**
+ * @returns clusters that are not on the map of links.
+ * @throws NeededError where they could not be reached
+ */
 function checkMap(
   { running }: NodeControl,
   mode: (typeof MODES)[number],
@@ -241,7 +250,11 @@ function refusedBy(
   return policy === null ? [] : fabric.routing.routes.refusedBy(routePolicyOf(policy))
 }
 
-/** With the weights that the node has now. @returns null for one that is as good as none. @throws SettingsError for names that are no patterns */
+/**
+ * With the weights that the node has now.
+ * @returns null for one that is as good as none.
+ * @throws SettingsError for names that are no patterns
+ */
 function policyFrom(
   { fabric }: NodeControl['running'],
   { direction, ...wanted }: Conditions & { readonly direction: Direction },

@@ -40,7 +40,10 @@ export const settingsActions = [
   }),
 ]
 
-/** Changes nothing. @throws Error naming all that is wrong in the file */
+/**
+ * Changes nothing.
+ * @throws Error naming all that is wrong in the file
+ */
 function readAgain({ log, running, settings }: SettingsControl) {
   if (settings.again === undefined)
     throw new Error(
@@ -62,7 +65,10 @@ function readAgain({ log, running, settings }: SettingsControl) {
   }
 }
 
-/** A newer version that is installed by now may know more settings, so force goes past it. @throws NeededError where a process that starts now would end at once */
+/**
+ * A newer version that is installed by now may know more settings, so force goes past it.
+ * @throws NeededError where a process that starts now would end at once
+ */
 export function checkStart({ settings }: Pick<SettingsControl, 'settings'>): void {
   try {
     settings.again?.read()

@@ -1,4 +1,7 @@
-/** Planned work: what operators say beforehand, so that its problems notify nobody. It changes no node, and all nodes know it. */
+/**
+ * Planned work: what operators say beforehand, so that its problems notify nobody. It changes no
+ * node, and all nodes know it.
+ */
 import { Type } from 'typebox'
 import { type ActionOrder, actionsOn } from '../../../systems/contract/index.ts'
 import { FINDING_CODES, nearestName } from '../../../telemetry/index.ts'
@@ -105,7 +108,10 @@ function silencedAgain({ reason, until }: Silence, now: number) {
   return { action: 'silence', input: { minutes: Math.ceil((until - now) / 60), reason } }
 }
 
-/** Nodes are looked up before. @throws Error */
+/**
+ * Nodes are looked up before.
+ * @throws Error
+ */
 function refuseUnknown(
   { nodes }: Pick<SilenceControl, 'nodes'>,
   subject: Silence['subject'],

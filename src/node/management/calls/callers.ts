@@ -1,4 +1,7 @@
-/** Who called each function lately, and how that went. Counted by the hundred, see request-tally.ts: a call costs a few dozen nanoseconds. */
+/**
+ * Who called each function lately, and how that went. Counted by the hundred, see request-tally.ts:
+ * a call costs a few dozen nanoseconds.
+ */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import { type Caller, knownIdentity } from '../../../rpc/index.ts'
 import { LatencyWindow } from '../../../telemetry/index.ts'
@@ -78,7 +81,10 @@ export class Callers {
       .map(({ caller, calls, failed, lastAt }) => ({ caller, calls, failed, last_at: lastAt }))
   }
 
-  /** Of each function that was called lately: how often since the node began, and how many of these calls failed. */
+  /**
+   * Of each function that was called lately: how often since the node began, and how many of these
+   * calls failed.
+   */
   *totals(): Iterable<readonly [fun: string, calls: number, failed: number]> {
     for (const [fun, { calls, failed }] of this.#all) yield [fun, calls, failed]
   }
@@ -128,7 +134,9 @@ export class Callers {
     return row
   }
 
-  /** The oldest. Connections may still count on what is forgotten: they look for their rows anew. */
+  /**
+   * The oldest. Connections may still count on what is forgotten: they look for their rows anew.
+   */
   #forget(rows: Map<string, unknown>): void {
     rows.delete(rows.keys().next().value as string)
     this.#byConnection = new WeakMap()

@@ -1,4 +1,7 @@
-/** The latest calls that came in here and were refused, failed or took long: the others are only counted. */
+/**
+ * The latest calls that came in here and were refused, failed or took long: the others are only
+ * counted.
+ */
 import { BoundedQueue, type Clock, copiedText } from '../../../base/index.ts'
 import type { Caller } from '../../../rpc/index.ts'
 import {
@@ -39,7 +42,10 @@ export function createCallNotes(clock: Pick<Clock, 'wall'>) {
   const long = new BoundedQueue<RanCall>(LONG_MAX)
 
   return {
-    /** Returns the note. @param error undefined: it took long */
+    /**
+     * Returns the note.
+     * @param error undefined: it took long
+     */
     note({ cmds, u }: RpcRequest, caller: Caller, durationMs: number, error: unknown): CallNote {
       const call = {
         id: copiedText(u, TEXT_MAX),
@@ -57,7 +63,10 @@ export function createCallNotes(clock: Pick<Clock, 'wall'>) {
       calls.push(call)
       return call
     },
-    /** A command of another node took long here. That node notes the call; this one has to know what ran while it stood still. */
+    /**
+     * A command of another node took long here. That node notes the call; this one has to know what
+     * ran while it stood still.
+     */
     noteLong(fun: string, durationMs: number) {
       const at = clock.wall() - durationMs / 1000
       long.push({ function: copiedText(fun, TEXT_MAX), at, duration_ms: durationMs })

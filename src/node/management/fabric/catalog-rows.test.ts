@@ -4,7 +4,10 @@ import type { ManagedStatus, NodeRow } from '../../../wire/index.ts'
 import type { FunctionNumbers } from '../history/work-rates.ts'
 import { functionRows } from './catalog-rows.ts'
 
-/** Functions `price` and `tax`, both on nodes with these statuses. @param failing where `tax` fails */
+/**
+ * Functions `price` and `tax`, both on nodes with these statuses.
+ * @param failing where `tax` fails
+ */
 function statusesWith(nodes: readonly ManagedStatus[], failing: number) {
   const entries = nodes.flatMap((_, at) =>
     ['price', 'tax'].map((name) => functionSample(name, { node_id: `n${at}` })),

@@ -17,7 +17,10 @@ export interface CatalogSources {
   row(nodeId: string): NodeRow | undefined
 }
 
-/** By their names. Those that every node has by itself are left out. @param numbers of all nodes that answered */
+/**
+ * By their names. Those that every node has by itself are left out.
+ * @param numbers of all nodes that answered
+ */
 export function functionRows(
   { catalog, isBuiltin, row }: CatalogSources,
   numbers: readonly FunctionNumbers[],
@@ -63,7 +66,9 @@ export function functionRows(
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Each node counts as much as calls came to it: one that is slow and has few is no slow function. */
+/**
+ * Each node counts as much as calls came to it: one that is slow and has few is no slow function.
+ */
 function p95Of(numbers: readonly FunctionNumbers[]): number | null {
   const measured = numbers.filter(({ p95_ms }) => typeof p95_ms === 'number')
   const calls = sum(measured.map((one) => one.calls_per_second))
@@ -80,7 +85,10 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, one) => total + one, 0)
 }
 
-/** By their patterns. @param rates of all nodes that answered */
+/**
+ * By their patterns.
+ * @param rates of all nodes that answered
+ */
 export function topicRows(
   { catalog }: Pick<CatalogSources, 'catalog'>,
   rates: ReturnType<WorkRates['topics']>,
@@ -113,7 +121,8 @@ function shortOrNull(rate: number | undefined): number | null {
 const NOT_SERVING: readonly ManagedStatus[] = ['drained', 'detached', 'unavailable']
 
 /**
- * A function is as well as its own calls: a node can be critical because of another function, and serve this one.
+ * A function is as well as its own calls: a node can be critical because of another function, and
+ * serve this one.
  * @param ofNodes those that have it
  * @param failing on how many of them it fails
  */

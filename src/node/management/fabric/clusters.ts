@@ -4,7 +4,10 @@ import type { ClusterEdge, ClusterRow, ManagedStatus, NodeRow } from '../../../w
 import type { Fabric } from '../../wiring/fabric.ts'
 import { together } from '../nodes/vitals.ts'
 
-/** @param nodes by their ids. @returns by their ids */
+/**
+ * @param nodes by their ids.
+ * @returns by their ids
+ */
 export function clusterRows(nodes: readonly NodeRow[]): ClusterRow[] {
   return [...Map.groupBy(nodes, ({ cluster_id }) => cluster_id)]
     .map(([cluster_id, members]): ClusterRow => {
@@ -51,7 +54,10 @@ export interface EdgeDeps {
   readonly fabric: Pick<Fabric, 'peers' | 'routing'>
 }
 
-/** Links of this node, lost ones among them, then those on the ways that other clusters have announced. */
+/**
+ * Links of this node, lost ones among them, then those on the ways that other clusters have
+ * announced.
+ */
 export function clusterEdges({
   clusterId: own,
   fabric: { peers, routing },

@@ -5,7 +5,10 @@ import type { Asking } from '../node-queries.ts'
 
 type Range = { readonly since: number; readonly until: number }
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type AuditAnswers = {
   audit(range: Range, askingCluster?: string): Promise<readonly AuditRecord[] | undefined>
 }
@@ -41,7 +44,8 @@ export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: 
       const all = [...own, ...answers.flatMap(({ answer }) => answer)]
       const ordered = new Set(all.flatMap(({ id, through }) => (through === null ? id : [])))
       const rows = all
-        // An order for another node is recorded on both, by nodes of release 0.2.0 under different ids.
+        // An order for another node is recorded on both, by nodes of release 0.2.0 under different
+        // ids.
         .filter(
           ({ action, id, through }) =>
             through === null || !(action === undefined ? answered.has(through) : ordered.has(id)),

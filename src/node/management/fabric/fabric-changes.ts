@@ -1,4 +1,7 @@
-/** Notes what the fabric does: nodes that start, vanish, leave or change their version, and clusters that lose or make their link. */
+/**
+ * Notes what the fabric does: nodes that start, vanish, leave or change their version, and clusters
+ * that lose or make their link.
+ */
 import {
   type Cancel,
   decodeUlidTime,

@@ -1,4 +1,7 @@
-/** Clients of all nodes of this cluster that can be asked. Other clusters learn neither their addresses nor the names of their tokens. */
+/**
+ * Clients of all nodes of this cluster that can be asked. Other clusters learn neither their
+ * addresses nor the names of their tokens.
+ */
 import {
   type ClientsFilter,
   type ManagementViews,
@@ -18,7 +21,10 @@ import type { Asking } from '../node-queries.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type ClientAnswers = {
   /** Undefined: the asker is of another cluster. */
   clients(question: ClientsQuestion, askingCluster?: string): OwnClientList | undefined
@@ -80,7 +86,8 @@ export class FabricClients {
     if (at === undefined) throw new RequestRefusal(404, `no node ${node} is known here`)
     const question = { node: at, text }
     const having = new Set(running.fabric.catalog.list('queues').map(({ node_id }) => node_id))
-    // Only some can be asked at once: the node that is meant, then those whose queues the clients may use.
+    // Only some can be asked at once: the node that is meant, then those whose queues the clients
+    // may use.
     const rank = (id: string): number => 2 * Number(id !== at) + Number(!having.has(id))
     const { clusterId } = running.host.settings
     const ids = others().flatMap((row) => (row.cluster_id === clusterId ? [row.node_id] : []))

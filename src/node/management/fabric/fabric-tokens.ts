@@ -4,7 +4,10 @@ import type { NodeTokens } from '../../tokens/node-tokens.ts'
 import { mergedTokenRows, ownTokenRows } from '../../tokens/token-rows.ts'
 import type { Asking } from '../node-queries.ts'
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type TokenAnswers = {
   tokens(question: null, askingCluster?: string): readonly TokenRow[] | undefined
 }

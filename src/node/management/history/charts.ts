@@ -1,7 +1,8 @@
 /**
- * Numbers over the last 24 hours, for charts: of this node, of the fabric and of each of its clusters as far as their nodes report them, and
- * whatever else is given (queues, systems). Of other nodes the last two hours are kept, for when they can not be asked any more. Memory is bounded
- * by the number of scopes.
+ * Numbers over the last 24 hours, for charts: of this node, of the fabric and of each of its
+ * clusters as far as their nodes report them, and whatever else is given (queues, systems). Of
+ * other nodes the last two hours are kept, for when they can not be asked any more. Memory is
+ * bounded by the number of scopes.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { createMetricHistory, type MetricHistory } from '../../../telemetry/index.ts'
@@ -112,7 +113,8 @@ export function createCharts(
       }
       const { history, since } = known
       const hours = Math.max(0, clock.wall() - question.since + MINUTE_SECONDS) / HOUR_SECONDS
-      // Of what is older than an hour a minute is kept as one point; the one in which they begin may have lost its own.
+      // Of what is older than an hour a minute is kept as one point; the one in which they begin
+      // may have lost its own.
       const covers = (at: number): number =>
         at >= clock.wall() - HOUR_SECONDS + MINUTE_SECONDS ? 0 : MINUTE_SECONDS
       const pointsOf = (metric: string): SubjectPoints => history.series(metric, hours)

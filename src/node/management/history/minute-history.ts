@@ -1,4 +1,7 @@
-/** Numbers of many subjects by the minute. With four metrics a day takes 23 kB, so there is room for all clusters of a large fabric. */
+/**
+ * Numbers of many subjects by the minute. With four metrics a day takes 23 kB, so there is room for
+ * all clusters of a large fabric.
+ */
 import type { Clock } from '../../../base/index.ts'
 import type { TimeseriesPoint } from '../../../wire/index.ts'
 

@@ -44,7 +44,9 @@ export function createSystemNumbers(clock: Pick<Clock, 'monotonic'>, views: read
   }
 }
 
-/** The sum of its series. Undefined: it has labels and no series, so this node has no such thing. */
+/**
+ * The sum of its series. Undefined: it has labels and no series, so this node has no such thing.
+ */
 function sumOf({ metric, samples }: MetricReading): number | null | undefined {
   if (samples.length === 0) return metric.labels.length > 0 ? undefined : null
   const values = samples.map(({ value }) => (typeof value === 'number' ? value : 0))

@@ -1,4 +1,6 @@
-/** How much is called and published: what came to this node, by function and by pattern of topics. */
+/**
+ * How much is called and published: what came to this node, by function and by pattern of topics.
+ */
 
 import { createCountRates, isFailing } from '../../../telemetry/index.ts'
 import type { FunctionRow } from '../../../wire/index.ts'
@@ -28,7 +30,10 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
   const calls = createCountRates(clock)
   const messages = createCountRates(clock)
 
-  /** All subscribers to a pattern get the same messages: the one that has been there for longest has counted them all. */
+  /**
+   * All subscribers to a pattern get the same messages: the one that has been there for longest has
+   * counted them all.
+   */
   function messagesByPattern(): Map<string, number> {
     const counts = new Map<string, number>()
     for (const [{ patterns }, count] of exchange.deliveries()) {
@@ -81,7 +86,10 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
       }
       return [...found.values()]
     },
-    /** By pattern, messages a second. A subscription to several patterns does not show which of them brought a message, and is left out. */
+    /**
+     * By pattern, messages a second. A subscription to several patterns does not show which of them
+     * brought a message, and is left out.
+     */
     topics: () => [...messages.rates()].map(([pattern, rate = 0]) => [pattern, rate] as const),
   }
 }

@@ -1,4 +1,7 @@
-/** What nodes report of themselves in the tags of their report function: read once for each state of the catalog. */
+/**
+ * What nodes report of themselves in the tags of their report function: read once for each state of
+ * the catalog.
+ */
 import type { Catalog } from '../../../fabric/index.ts'
 import { REPORT_FUNCTION } from '../../../wire/index.ts'
 import { reportIn } from './node-name.ts'

@@ -13,7 +13,9 @@ export interface NeighbourSources {
 
 const PAGES_MAX = 5
 
-/** Of linked nodes. A service that listens for its own machine only is of use on that machine alone. */
+/**
+ * Of linked nodes. A service that listens for its own machine only is of use on that machine alone.
+ */
 export function pagesOfNeighbours({ nameOf, nodeId, peers }: NeighbourSources): Page[] {
   const here = URL.parse(nodeId)?.hostname
   return peers

@@ -1,4 +1,7 @@
-/** Sends changes among the nodes to those who follow: states at once, numbers once a second. Nothing runs while nobody follows. */
+/**
+ * Sends changes among the nodes to those who follow: states at once, numbers once a second. Nothing
+ * runs while nobody follows.
+ */
 
 import type { Cancel, Timers } from '../../../base/index.ts'
 import type { NodeColumns, NodeRow } from '../../../wire/index.ts'
@@ -12,7 +15,10 @@ const ROWS_PER_EVENT_MAX = 100
 /** Of more, a reader better reads the list anew. */
 const ROWS_SENT_MAX = 500
 
-/** What is no number, and says something else when it changes. `last_seen` and `observed_at` change all the time, and say nothing by themselves. */
+/**
+ * What is no number, and says something else when it changes. `last_seen` and `observed_at` change
+ * all the time, and say nothing by themselves.
+ */
 const STATES = [
   'name',
   'cluster_id',

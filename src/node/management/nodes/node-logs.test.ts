@@ -15,7 +15,10 @@ const FOREIGN = 'ws://10.0.0.3:7000'
 const LOCAL = { monitoringHost: '127.0.0.1', monitoringLocalAccess: true }
 const OPEN = { monitoringHost: '0.0.0.0', monitoringRequireToken: false }
 
-/** What oak shows of the log of each node. @param settings of the monitoring services of the others */
+/**
+ * What oak shows of the log of each node.
+ * @param settings of the monitoring services of the others
+ */
 function fabric(settings: object = LOCAL) {
   const env = createVirtualEnv({ seed: 1 })
   const answers = new Map<string, LogAnswers>()

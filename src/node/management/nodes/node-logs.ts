@@ -1,8 +1,9 @@
 /**
  * The latest log lines of the nodes of this cluster, whichever of them is asked.
  *
- * Lines can name people and hold what programs threw. So each node shows them to those alone who may read them at its own monitoring service:
- * whoever has a token of the cluster, and without one whomever that service answers without one.
+ * Lines can name people and hold what programs threw. So each node shows them to those alone who
+ * may read them at its own monitoring service: whoever has a token of the cluster, and without one
+ * whomever that service answers without one.
  */
 import { isLoopbackHost } from '../../../base/index.ts'
 import {
@@ -18,7 +19,10 @@ import type { Asking } from '../node-queries.ts'
 import { resolveNode } from './find-node.ts'
 import type { NodeTable } from './node-table.ts'
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type LogAnswers = {
   /** Undefined: the asker is of another cluster. */
   log(question: NodeLogQuestion, askingCluster?: string): NodeLog | TokenNeeded | undefined

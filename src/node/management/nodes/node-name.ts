@@ -1,4 +1,6 @@
-/** What people call a node: its `name` setting, or its host and port where nobody has given it one. */
+/**
+ * What people call a node: its `name` setting, or its host and port where nobody has given it one.
+ */
 const DEFAULTS: ReadonlySet<string> = new Set(['', 'NO NAME PROVIDED', 'MPREG Server'])
 
 export function nodeName(name: string | undefined, nodeId: string): string {
@@ -10,7 +12,10 @@ export function givenName(name: string): string {
   return DEFAULTS.has(name.trim()) ? '' : name.slice(0, NAME_MAX)
 }
 
-/** Other nodes learn the name and the version from labels of the function by which they can ask for more. */
+/**
+ * Other nodes learn the name and the version from labels of the function by which they can ask for
+ * more.
+ */
 export function labelsOf(name: string, version: string): string[] {
   return [
     `${VERSION}${version}`,

@@ -1,4 +1,7 @@
-/** The settings of the nodes of this cluster, whichever of them is asked, and what differs between them. */
+/**
+ * The settings of the nodes of this cluster, whichever of them is asked, and what differs between
+ * them.
+ */
 import { RequestRefusal, type SettingsViews } from '../../../http-api/index.ts'
 import { differsByNature } from '../../../settings/index.ts'
 import type { NodeRow, NodeSettings, SettingDifference } from '../../../wire/index.ts'
@@ -10,7 +13,10 @@ import { ASKED_AT_ONCE_MAX, type Asking } from '../node-queries.ts'
 import { resolveNode } from './find-node.ts'
 import type { NodeTable } from './node-table.ts'
 
-/** Questions that nodes ask each other. A type, not an interface: its members are looked up by the name of a question. */
+/**
+ * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
+ * name of a question.
+ */
 export type SettingsAnswers = {
   /** Undefined: the asker is of another cluster, and settings name people and machines. */
   settings(question: null, askingCluster?: string): NodeSettings | undefined
@@ -94,7 +100,8 @@ function differencesOf(all: readonly NodeSettings[]): readonly SettingDifference
     const found = new Map<string, { value: Value; nodes: string[] }>()
     for (const [at, { node_id }] of all.entries()) {
       const value = valuesOf[at]?.get(name)
-      // A node without a table has none of its fields. Another release may not have the setting at all.
+      // A node without a table has none of its fields. Another release may not have the setting at
+      // all.
       if (value === undefined && !name.includes('.')) continue
       const text = JSON.stringify(value ?? null)
       const same = found.get(text)

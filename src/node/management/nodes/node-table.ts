@@ -1,4 +1,7 @@
-/** Every node that this one knows, with its state and its latest numbers: computed once a second at most, however many ask. */
+/**
+ * Every node that this one knows, with its state and its latest numbers: computed once a second at
+ * most, however many ask.
+ */
 
 import type { Clock } from '../../../base/index.ts'
 import type { ManagedStatus, NodeRow, Problem, Vitals } from '../../../wire/index.ts'
@@ -110,7 +113,10 @@ export class NodeTable {
     this.#standing = this.#order.map((id) => rows.get(id) as NodeRow)
   }
 
-  /** Nodes whose entries in the catalog have expired, which they do long before anybody stops asking where the node is. */
+  /**
+   * Nodes whose entries in the catalog have expired, which they do long before anybody stops asking
+   * where the node is.
+   */
   #addMissing(
     rows: ReadonlyMap<string, NodeRow>,
     members: ReadonlyMap<string, Member>,
@@ -126,7 +132,8 @@ export class NodeTable {
       const seen = Math.round(last_seen)
       add({ node_id, cluster_id, region: before?.region ?? null, last_seen: seen }, GONE)
     }
-    // Behind a cluster that is cut off nobody finds nodes dead, and their entries expire without a word.
+    // Behind a cluster that is cut off nobody finds nodes dead, and their entries expire without a
+    // word.
     for (const [id, before] of this.#byId) {
       const state = members.get(id)?.state
       const isMissing = !rows.has(id) && (state === 'alive' || state === 'suspect')
@@ -134,7 +141,10 @@ export class NodeTable {
     }
   }
 
-  /** By its heartbeat in the catalog, or else its status; later if failure detection has heard of it since. */
+  /**
+   * By its heartbeat in the catalog, or else its status; later if failure detection has heard of it
+   * since.
+   */
   #lastSeen(id: string, member: Member | undefined, now: number): number {
     const { catalog, peers } = this.#deps.fabric
     const beatAgeMs = catalog.beatAgeMs(id)
@@ -142,7 +152,10 @@ export class NodeTable {
     return member?.last_seen ?? peers.statusOf(id)?.timestamp ?? 0
   }
 
-  /** The same object as before if nothing about the node has changed: whoever looks for changes sees that at once. */
+  /**
+   * The same object as before if nothing about the node has changed: whoever looks for changes sees
+   * that at once.
+   */
   #rowOf(place: Place, state: Judgement, trouble: Trouble | undefined): NodeRow {
     const { cluster_id, last_seen, node_id: id, region } = place
     const report = id === this.#deps.nodeId ? this.#deps.own() : this.#deps.reportOf(id)
@@ -228,7 +241,10 @@ function stateOf(state: string | undefined, status: string | undefined): Judgeme
   return status === 'draining' || status === 'drained' ? DRAINED : FINE
 }
 
-/** @param state by failure detection. What is wrong with the work of a node counts only while it is there and not drained. */
+/**
+ * @param state by failure detection. What is wrong with the work of a node counts only while it is
+ *   there and not drained.
+ */
 function judged(
   state: Judgement,
   report: NodeReport | undefined,

@@ -1,4 +1,7 @@
-/** What is wrong with a node, in a few words for lists. Other kinds of problems are called by their code. */
+/**
+ * What is wrong with a node, in a few words for lists. Other kinds of problems are called by their
+ * code.
+ */
 const WORDS: Readonly<Record<string, string>> = {
   audit_unwritten: 'can not record who changes what',
   clock_skewed: 'its clock is wrong',

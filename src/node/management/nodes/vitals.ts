@@ -41,7 +41,10 @@ export function ownVitals(
   }
 }
 
-/** Of nodes together; what none of them reports is null. Shares and durations count by the calls behind them. */
+/**
+ * Of nodes together; what none of them reports is null. Shares and durations count by the calls
+ * behind them.
+ */
 export function together(
   all: readonly Vitals[],
 ): Pick<Vitals, 'calls_per_second' | 'failed_percent' | 'p95_ms' | 'messages_waiting'> {

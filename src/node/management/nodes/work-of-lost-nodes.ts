@@ -8,7 +8,10 @@ export type LastWork = ReturnType<typeof rememberWork>
 const NODES_MAX = 100
 const WORK_MAX = 200
 
-/** What nodes did before they were gone: their entries expire while somebody still asks who does it now. */
+/**
+ * What nodes did before they were gone: their entries expire while somebody still asks who does it
+ * now.
+ */
 export function rememberWork(
   membership: Pick<Membership, 'observe'>,
   workOf: (nodeId: string) => readonly Work[],

@@ -1,4 +1,7 @@
-/** Queues of all nodes: each is asked for its own, and what does not come in time is as this node saw it last. */
+/**
+ * Queues of all nodes: each is asked for its own, and what does not come in time is as this node
+ * saw it last.
+ */
 import type { ManagementViews } from '../../../http-api/index.ts'
 import type { Problem, QueueRow } from '../../../wire/index.ts'
 import { type FabricSources, idsOf } from '../fabric-sources.ts'
@@ -89,7 +92,10 @@ export function queueAnswers(
 const keyOf = ({ cluster_id, name, nodes }: QueueRow): string =>
   `${name}\n${cluster_id}\n${nodes[0]}`
 
-/** A queue that several nodes serve is one: its messages are those of all, its consumers those of each. */
+/**
+ * A queue that several nodes serve is one: its messages are those of all, its consumers those of
+ * each.
+ */
 function mergedQueues(all: readonly OwnQueue[]): QueueRow[] {
   const alike = Map.groupBy(
     all,

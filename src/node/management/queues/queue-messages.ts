@@ -24,7 +24,10 @@ export interface MessagePage {
   readonly total: number
 }
 
-/** What is in a queue is shown where operators may change it, and to other clusters if they may call the function that shows it. */
+/**
+ * What is in a queue is shown where operators may change it, and to other clusters if they may call
+ * the function that shows it.
+ */
 export function messageAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'remote'>) {
   const { settings, systems } = host
   function queueOf(

@@ -1,4 +1,7 @@
-/** What happens in the queues of this node: counted every few seconds, so that there are rates, and a verdict in words. */
+/**
+ * What happens in the queues of this node: counted every few seconds, so that there are rates, and
+ * a verdict in words.
+ */
 import { type Clock, threeDigits } from '../../../base/index.ts'
 import type { NodeQueues, QueueFault } from '../../../systems/queue/index.ts'
 import { commands } from '../../../telemetry/index.ts'
@@ -54,7 +57,10 @@ export class QueueNumbers {
     this.#deps = deps
   }
 
-  /** Counts, and yields what charts keep: the fullest queues first. @param scopeOf of a queue by its name */
+  /**
+   * Counts, and yields what charts keep: the fullest queues first.
+   * @param scopeOf of a queue by its name
+   */
   *collect(scopeOf: (name: string) => string): Iterable<readonly [string, Numbers]> {
     const all = (this.#deps.queues?.list() ?? []).map((queue) => ({
       queue,
@@ -272,7 +278,11 @@ interface QueueState {
 
 type StateOfQueue = Pick<QueueRow, 'verdict' | 'status' | 'summary' | 'empty_at' | 'full_at'>
 
-/** What happens, in one word and in a few. A queue with a problem has its words; without one it is well, or waits on purpose. @internal */
+/**
+ * What happens, in one word and in a few. A queue with a problem has its words; without one it is
+ * well, or waits on purpose.
+ * @internal
+ */
 export function stateOf(state: QueueState): StateOfQueue {
   const [fault] = state.faults
   const flow = flowOf(state)

@@ -1,6 +1,6 @@
 /**
- * Queues whose nodes do not answer. They stay listed as long as their node does, with the last counts that this node has seen: a queue on disk is
- * still there when its node is back.
+ * Queues whose nodes do not answer. They stay listed as long as their node does, with the last
+ * counts that this node has seen: a queue on disk is still there when its node is back.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'

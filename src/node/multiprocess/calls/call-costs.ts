@@ -1,4 +1,7 @@
-/** Which functions keep a core busy, by how long their last calls took until they returned or first waited. */
+/**
+ * Which functions keep a core busy, by how long their last calls took until they returned or first
+ * waited.
+ */
 
 /** Below this, handing a call to another process costs a large part of what it saves. */
 const HEAVY_MS = 0.25

@@ -1,4 +1,7 @@
-/** Calls that wait for a core, first in, first out. Their origins bound it: each connection has a limit, and each process hands over little. */
+/**
+ * Calls that wait for a core, first in, first out. Their origins bound it: each connection has a
+ * limit, and each process hands over little.
+ */
 import type { MachineCall } from './machine-call.ts'
 
 interface Entry {

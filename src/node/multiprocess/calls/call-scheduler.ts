@@ -1,8 +1,9 @@
 /**
  * Decides when, and in which process, the calls of clients run.
  *
- * Short calls run at once. Calls that keep a core busy wait in a queue. In each turn of the event loop, other processes get from it as long as
- * they have less to do than this one; then this one runs calls for a few milliseconds. So a process that is fast, or idle, gets more.
+ * Short calls run at once. Calls that keep a core busy wait in a queue. In each turn of the event
+ * loop, other processes get from it as long as they have less to do than this one; then this one
+ * runs calls for a few milliseconds. So a process that is fast, or idle, gets more.
  */
 import type { Executor } from '../../../rpc/index.ts'
 import type { Command, RpcRequest } from '../../../wire/index.ts'
@@ -22,13 +23,17 @@ export interface CallSchedulerDeps {
 }
 
 /**
- * How long this process runs calls before it reads its sockets again. Their answers leave together, since to wake a client costs as much as many
- * calls do. A slice takes a third of the work that waits, so that new calls arrive before the rest is done.
+ * How long this process runs calls before it reads its sockets again. Their answers leave together,
+ * since to wake a client costs as much as many calls do. A slice takes a third of the work that
+ * waits, so that new calls arrive before the rest is done.
  */
 const SLICE_MIN_MS = 2
 const SLICE_MAX_MS = 12
 const SLICE_SHARE = 1 / 3
-/** Work that another process may have in hand. It must last while this one runs a slice, and does not look. */
+/**
+ * Work that another process may have in hand. It must last while this one runs a slice, and does
+ * not look.
+ */
 const BACKLOG_MS = 48
 /** To copy and parse a larger request again would cost more than most functions. */
 const CHARACTERS_MAX = 256 * 1024
@@ -102,7 +107,8 @@ export class CallScheduler {
   }
 
   readonly #turn = (): void => {
-    // A lone call stays in an idle process. After a busy turn it leaves, so that this process is free to read the next one.
+    // A lone call stays in an idle process. After a busy turn it leaves, so that this process is
+    // free to read the next one.
     if (this.isSpreading) this.#handOver(this.#wasBusy ? 0 : 1)
     this.#wasBusy = !this.isIdle
     this.#isScheduled = this.#wasBusy

@@ -1,4 +1,7 @@
-/** The calls of one client at a process of a machine. wire/rpc/machine-frames.ts describes what the two send each other. */
+/**
+ * The calls of one client at a process of a machine. wire/rpc/machine-frames.ts describes what the
+ * two send each other.
+ */
 import type { RequestSource } from '../../../rpc/index.ts'
 import { CLOSE_GOING_AWAY, type Connection, SHUTDOWN_REASON } from '../../../transport/index.ts'
 import {
@@ -17,7 +20,10 @@ import type { CallScheduler } from './call-scheduler.ts'
 import type { CallJournal, CallStream } from './journal.ts'
 import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
 
-/** Where a client has connected: at one process, at the port that they share, or through a web server of the program. */
+/**
+ * Where a client has connected: at one process, at the port that they share, or through a web
+ * server of the program.
+ */
 export type ClientPort = 'own' | 'shared' | 'web'
 
 /** The session of the client. */
@@ -49,7 +55,10 @@ interface Run {
   readonly startedMs: number
 }
 
-/** A client that holds back its requests waits for those that run. So it is not asked to while one has run for this long. */
+/**
+ * A client that holds back its requests waits for those that run. So it is not asked to while one
+ * has run for this long.
+ */
 const LONG_CALL_MS = 250
 
 export class ClientCalls implements CallOrigin {
@@ -59,7 +68,10 @@ export class ClientCalls implements CallOrigin {
   readonly #session: CallingSession
   readonly #port: ClientPort
   readonly #deps: ClientCallsDeps
-  /** `notified`: the client was asked to hold back its requests. `holding`: it does. `refusing`: it can not be asked. */
+  /**
+   * `notified`: the client was asked to hold back its requests. `holding`: it does. `refusing`: it
+   * can not be asked.
+   */
   #state: 'serving' | 'notified' | 'holding' | 'refusing' = 'serving'
   #isMarked = false
   /** Unanswered calls that did not run at once: they wait here, or are at other processes. */
@@ -94,7 +106,10 @@ export class ClientCalls implements CallOrigin {
     this.#deps.scheduler.submit(this.#callOf(request, text, numberIn(seq)))
   }
 
-  /** False: the frame is none of these. @throws for a repeated call that is no valid request */
+  /**
+   * False: the frame is none of these.
+   * @throws for a repeated call that is no valid request
+   */
   serve(frame: Frame): boolean {
     if (frame.role === 'machine-hello') this.#welcome()
     else if (frame.role === 'machine-repeat') this.#repeat(frame)

@@ -1,4 +1,7 @@
-/** The link over which one other process hands calls to this one. It keeps the latest answers: if that process dies, its clients collect them. */
+/**
+ * The link over which one other process hands calls to this one. It keeps the latest answers: if
+ * that process dies, its clients collect them.
+ */
 import type { Socket } from 'node:net'
 import { LinkedList } from '../../../base/index.ts'
 import type { Caller, Executor, RequestSource } from '../../../rpc/index.ts'
@@ -141,7 +144,10 @@ export class IncomingLink {
     )
   }
 
-  /** Many at once: to find the first entry of a map takes longer with each that was deleted before it. */
+  /**
+   * Many at once: to find the first entry of a map takes longer with each that was deleted before
+   * it.
+   */
   #forgetOldest(): void {
     for (const [number, answer] of this.#answers) {
       if (!this.#isOverfull(0.5)) return

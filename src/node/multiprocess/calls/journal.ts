@@ -1,12 +1,14 @@
 /**
- * Which calls a process has begun. It writes a line before each, so the others can tell after its death which calls only waited in it. The file
- * need not survive the machine, and is never synchronised.
+ * Which calls a process has begun. It writes a line before each, so the others can tell after its
+ * death which calls only waited in it. The file need not survive the machine, and is never
+ * synchronised.
  *
  *     o TICKET INDEX FLOOR      a stream of numbered calls; none above FLOOR has begun so far
  *     INDEX SEQ                 the call runs here
  *     INDEX SEQ PROCESS NUMBER  the call was handed to another process, under that number
  *
- * A full journal becomes the older one, and the new one starts with the open streams. What the two do not prove counts as begun.
+ * A full journal becomes the older one, and the new one starts with the open streams. What the two
+ * do not prove counts as begun.
  */
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeSync } from 'node:fs'
 import type { ProcessFiles } from '../machine-files.ts'
@@ -74,7 +76,10 @@ export class CallJournal {
     if (seq > stream.floor) stream.floor = seq
   }
 
-  /** Writes the handovers together: a write costs more than all else that the machine adds to a call. */
+  /**
+   * Writes the handovers together: a write costs more than all else that the machine adds to a
+   * call.
+   */
   flush(): void {
     if (this.#handovers === '') return
     this.#append(this.#handovers)
@@ -119,11 +124,14 @@ function openingOf({ floor, index, ticket }: CallStream): string {
   return `o ${ticket} ${index} ${floor}\n`
 }
 
-/** Reads the journal of a process that begins no more calls of the streams that will be asked about. */
+/**
+ * Reads the journal of a process that begins no more calls of the streams that will be asked about.
+ */
 export function readJournal(files: JournalFiles): (ticket: string, seq: number) => CallFate {
   const streams = new Map<string, { readonly index: string; readonly floor: number }>()
   const calls = new Map<string, CallFate>()
-  // The newer one first: if the process starts another meanwhile, lines are read twice rather than missed.
+  // The newer one first: if the process starts another meanwhile, lines are read twice rather than
+  // missed.
   const newer = textOf(files.journal)
   const older = textOf(files.olderJournal)
   if (newer === undefined || older === undefined) return () => 'maybe_begun'

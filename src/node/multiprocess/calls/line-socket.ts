@@ -1,4 +1,7 @@
-/** A local socket between two processes of a machine. Each message is a line: a letter, a number, and a text. */
+/**
+ * A local socket between two processes of a machine. Each message is a line: a letter, a number,
+ * and a text.
+ */
 import type { Socket } from 'node:net'
 
 export interface LineHandlers {
@@ -60,7 +63,10 @@ export const TO_RUNNER = {
   call: 'c',
   /** The client has gone. */
   abandon: 'x',
-  /** A number for the reply; then the id of a process that has ended, and the number under which it handed over a call. */
+  /**
+   * A number for the reply; then the id of a process that has ended, and the number under which it
+   * handed over a call.
+   */
   collect: 'f',
 } as const
 

@@ -46,7 +46,10 @@ export class CallCounts {
   interrupted = 0
 }
 
-/** Whoever has it can collect the answers of a stream. It begins with the id of the process that has the journal. */
+/**
+ * Whoever has it can collect the answers of a stream. It begins with the id of the process that has
+ * the journal.
+ */
 export function newTicket(processId: number): string {
   return `${processId}-${randomBytes(16).toString('hex')}`
 }

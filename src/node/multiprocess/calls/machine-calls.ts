@@ -1,9 +1,9 @@
 /**
- * The calls of clients at one process of a machine. They spread over the cores (call-scheduler.ts), and outlive a process that has not begun them
- * (journal.ts).
+ * The calls of clients at one process of a machine. They spread over the cores (call-scheduler.ts),
+ * and outlive a process that has not begun them (journal.ts).
  *
- * They go to other processes over local sockets, not over the links of the fabric: a call arrives there as the client sent it, with its caller,
- * and its answer goes back unread.
+ * They go to other processes over local sockets, not over the links of the fabric: a call arrives
+ * there as the client sent it, with its caller, and its answer goes back unread.
  */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
@@ -27,7 +27,10 @@ import { OutgoingLink } from './outgoing-link.ts'
 
 type Settle = (outcome: Outcome) => void
 
-/** How long a repeated call waits for the report that its process has ended. If none comes, only its connection broke. */
+/**
+ * How long a repeated call waits for the report that its process has ended. If none comes, only its
+ * connection broke.
+ */
 const END_REPORTED_MS = 5_000
 /** The share of the time for draining after which clients move although they have long calls. */
 const PATIENCE = 1 / 3
@@ -116,7 +119,10 @@ export class MachineCalls {
     this.#urgentFromMs = this.#host.env.clock.monotonic() + drainMs * PATIENCE
   }
 
-  /** One step for each client of the shared ports. True: all have gone, and no call waits for a core. */
+  /**
+   * One step for each client of the shared ports. True: all have gone, and no call waits for a
+   * core.
+   */
   moveClients(): boolean {
     const nowMs = this.#host.env.clock.monotonic()
     const moving = [...this.#clients].filter(({ isPeer, isShared }) => isShared && !isPeer)
@@ -134,7 +140,10 @@ export class MachineCalls {
     )
   }
 
-  /** Every call gets an answer: a client takes one without an answer from a node that stops for not begun. */
+  /**
+   * Every call gets an answer: a client takes one without an answer from a node that stops for not
+   * begun.
+   */
   close(): void {
     this.#stopObserving?.()
     this.#server.close()
@@ -159,7 +168,8 @@ export class MachineCalls {
       const link = new OutgoingLink(ownId, id, filesOf(directory, id), this.#scheduler.wake)
       this.#outgoing.set(id, link)
     }
-    // Clients come for their answers within seconds, so those of one process for each place are enough.
+    // Clients come for their answers within seconds, so those of one process for each place are
+    // enough.
     const kept = ended.slice(-processes.length)
     for (const [id, link] of this.#incoming)
       if (link.isClosed && ended.includes(id) && !kept.includes(id)) this.#incoming.delete(id)
@@ -170,7 +180,9 @@ export class MachineCalls {
     for (const link of this.#outgoing.values()) link.abandon(calls)
   }
 
-  /** A process that lives may still begin the call, so its journal proves nothing before its end. */
+  /**
+   * A process that lives may still begin the call, so its journal proves nothing before its end.
+   */
   #inquire(ticket: string, seq: number, settle: Settle): void {
     const id = Number.parseInt(ticket, 10)
     const hasEnded = (): boolean => this.#channel.report.ended.includes(id)

@@ -35,7 +35,10 @@ export class ChildProcess {
   #phase: Phase = 'loading'
   /** Shared ports that it has listened on, those of the program included. */
   #listening = 0
-  /** Since its last heartbeat or change of phase. Counted in checks: a supervisor that was suspended itself has read no heartbeats. */
+  /**
+   * Since its last heartbeat or change of phase. Counted in checks: a supervisor that was suspended
+   * itself has read no heartbeats.
+   */
   #silentMs = 0
   readonly #observers = new Set<() => void>()
 
@@ -104,7 +107,10 @@ export class ChildProcess {
     return false
   }
 
-  /** Resolves with true once the condition holds; with false if the process ends or the time is over before. */
+  /**
+   * Resolves with true once the condition holds; with false if the process ends or the time is over
+   * before.
+   */
   until(holds: () => boolean, longestMs?: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (): void => {

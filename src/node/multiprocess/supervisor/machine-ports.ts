@@ -7,8 +7,9 @@ import type { MachinePorts, WantedPorts } from '../messages.ts'
 const PORT_MAX = 65_535
 
 /**
- * Process N gets `port` + N and `monitoring_port` + N - 1, so that firewalls and lists of members can name them. Without these settings, it gets
- * free ports. The first process to ask decides for all later ones.
+ * Process N gets `port` + N and `monitoring_port` + N - 1, so that firewalls and lists of members
+ * can name them. Without these settings, it gets free ports. The first process to ask decides for
+ * all later ones.
  */
 export function createPortPlan(log: LogScope, count: number) {
   const numbers = Array.from({ length: count }, (_, index) => index + 1)
@@ -19,7 +20,8 @@ export function createPortPlan(log: LogScope, count: number) {
     const own = await mapConcurrently(numbers, 1, async (number) =>
       port === null ? claimPort(log, 'servers') : port + number,
     )
-    // Not from the range for monitoring: Linux gives those to outgoing connections, which could take one while its process restarts.
+    // Not from the range for monitoring: Linux gives those to outgoing connections, which could
+    // take one while its process restarts.
     const monitoring = await mapConcurrently(numbers, 1, async (number) =>
       monitoringPort === null ? claimPort(log, 'servers') : monitoringPort + number - 1,
     )

@@ -1,8 +1,10 @@
 /**
- * Runs a program as the processes of a machine, by `node:cluster`. Every server of the program thereby shares its port, and the program need not
- * know. The supervisor accepts each connection and passes it to the next process in turn; it never reads from one.
+ * Runs a program as the processes of a machine, by `node:cluster`. Every server of the program
+ * thereby shares its port, and the program need not know. The supervisor accepts each connection
+ * and passes it to the next process in turn; it never reads from one.
  *
- * Left to the kernel, most connections go to a few processes. `SO_REUSEPORT` would spread them, but drops those that wait at a process that stops.
+ * Left to the kernel, most connections go to a few processes. `SO_REUSEPORT` would spread them, but
+ * drops those that wait at a process that stops.
  */
 import cluster from 'node:cluster'
 import { mkdtempSync, rmSync, utimes } from 'node:fs'
@@ -36,7 +38,8 @@ export interface SuperviseOptions {
 const TOUCH_MS = 3_600_000
 
 /**
- * Resolves when the processes have ended after SIGTERM or SIGINT. A second signal kills them. SIGHUP replaces them.
+ * Resolves when the processes have ended after SIGTERM or SIGINT. A second signal kills them.
+ * SIGHUP replaces them.
  * @throws ProcessesError when they can not start
  */
 export async function supervise({
@@ -98,7 +101,8 @@ function spawn(number: number, events: ProcessEvents): Spawned {
     if (typeof message?.mpreg === 'string') events.message(message as ToSupervisor)
   })
   worker.on('listening', events.listening)
-  // Left alone, the module passes connections to a dead process until both of these events have come.
+  // Left alone, the module passes connections to a dead process until both of these events have
+  // come.
   for (const event of ['disconnect', 'exit']) worker.once(event, () => worker.disconnect())
   // After `exit`, so that its last messages have been read.
   worker.process.once('close', events.ended)

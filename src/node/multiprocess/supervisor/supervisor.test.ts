@@ -14,7 +14,10 @@ type Behaviour =
 
 const STEP_MS = 10
 
-/** A supervisor of processes that take 10 ms for each step, and what happened to them in which order. */
+/**
+ * A supervisor of processes that take 10 ms for each step, and what happened to them in which
+ * order.
+ */
 function machine(count: number, first: Behaviour = 'works') {
   const env = createVirtualEnv({ seed: 1 })
   const program = { behaviour: first }

@@ -1,10 +1,12 @@
 /**
- * Starts the processes of a machine, starts them again when they fail, and replaces them on a reload. It handles no messages of clients or nodes.
+ * Starts the processes of a machine, starts them again when they fail, and replaces them on a
+ * reload. It handles no messages of clients or nodes.
  *
- * A successor needs the ports and the storage of the process before it. So it runs the program up to `node.start()` and waits there, and only
- * then does the old process stop.
+ * A successor needs the ports and the storage of the process before it. So it runs the program up
+ * to `node.start()` and waits there, and only then does the old process stop.
  *
- * A process that is stuck is reported, and not killed: it may be in a long computation, or in a debugger.
+ * A process that is stuck is reported, and not killed: it may be in a long computation, or in a
+ * debugger.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import { RESTART_EXIT_CODE } from '../../lifecycle/restart.ts'
@@ -64,7 +66,10 @@ export class Supervisor {
   readonly #outcome = Promise.withResolvers<void>()
   #state: 'starting' | 'running' | 'stopping' = 'starting'
   #lastId = 0
-  /** False once a process was stable, or a reload has begun: a broken new program must not end the processes of the old one. */
+  /**
+   * False once a process was stable, or a reload has begun: a broken new program must not end the
+   * processes of the old one.
+   */
   #mayGiveUp = true
   #isReloading = false
   /** A reload was asked for, and has not begun. */
@@ -95,7 +100,10 @@ export class Supervisor {
     void this.#reloadWhileDue()
   }
 
-  /** Ends all processes in good order. @param error why the supervisor gives up */
+  /**
+   * Ends all processes in good order.
+   * @param error why the supervisor gives up
+   */
   async stop(error?: ProcessesError): Promise<void> {
     if (this.#state === 'stopping') return
     this.#state = 'stopping'
@@ -119,7 +127,9 @@ export class Supervisor {
     }
   }
 
-  /** The first one alone: a mistake is then reported once, and a program prepares its database once. */
+  /**
+   * The first one alone: a mistake is then reported once, and a program prepares its database once.
+   */
   async #startAll(onReady: (addresses: ProcessAddresses) => void): Promise<void> {
     const [first, ...others] = this.#slots as [Slot, ...Slot[]]
     const addresses = await this.#startFirstTime(first)
@@ -289,7 +299,10 @@ export class Supervisor {
     this.#isReloading = false
   }
 
-  /** Those that are down or stuck come first, since they cost nothing. The first process comes last: it may be a member of a group. */
+  /**
+   * Those that are down or stuck come first, since they cost nothing. The first process comes last:
+   * it may be a member of a group.
+   */
   async #replaceAll(): Promise<void> {
     this.#mayGiveUp = false
     this.#log.info(`reload begins processes=${this.#slots.length}`)

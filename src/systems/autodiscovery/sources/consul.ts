@@ -1,9 +1,10 @@
 /**
- * Services in Consul. A question with the index of the last answer waits until something has changed; an index that falls starts anew
+ * Services in Consul. A question with the index of the last answer waits until something has
+ * changed; an index that falls starts anew
  * (https://developer.hashicorp.com/consul/api-docs/features/blocking).
  *
- * A registration has a check that the node renews. The id of the service is that of the cluster: at one agent, one node holds the entry, and another
- * one takes it over when its check has failed.
+ * A registration has a check that the node renews. The id of the service is that of the cluster: at
+ * one agent, one node holds the entry, and another one takes it over when its check has failed.
  */
 import { hostForUrl, memberAt } from '../../../base/index.ts'
 import { textsOf } from '../cluster-list.ts'

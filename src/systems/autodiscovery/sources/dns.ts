@@ -1,4 +1,7 @@
-/** Nodes in the DNS: SRV records, which have ports, or the addresses of a name, as Docker answers for the containers of a service. */
+/**
+ * Nodes in the DNS: SRV records, which have ports, or the addresses of a name, as Docker answers
+ * for the containers of a service.
+ */
 import type { DnsAsk, SourceIo } from '../io.ts'
 import { FOUND_MAX, type FoundCluster, firstOf, nodeAt, type Source } from '../source.ts'
 

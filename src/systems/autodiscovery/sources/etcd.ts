@@ -1,6 +1,7 @@
 /**
- * Clusters in etcd, over its JSON gateway: `PREFIX/CLUSTER` holds one cluster as the HTTP list has it, under a lease. One node of a cluster holds the
- * entry; when its lease has ended, another one writes it.
+ * Clusters in etcd, over its JSON gateway: `PREFIX/CLUSTER` holds one cluster as the HTTP list has
+ * it, under a lease. One node of a cluster holds the entry; when its lease has ended, another one
+ * writes it.
  */
 import { memberAt } from '../../../base/index.ts'
 import { listedClusters } from '../cluster-list.ts'
@@ -24,7 +25,9 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
   const protocol = 'etcd'
   const server = serverOf(config, 2379)
   const prefix = `${(config.prefix ?? '/mpreg/fabric/clusters').replace(/\/+$/, '')}/`
-  /** Each ends, after a pause or at a restart of the server. With a user there is always a new one. */
+  /**
+   * Each ends, after a pause or at a restart of the server. With a user there is always a new one.
+   */
   let token = config.token ?? undefined
 
   const post = (path: string, body: object, signal: AbortSignal): Promise<HttpAnswer> =>

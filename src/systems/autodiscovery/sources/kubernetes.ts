@@ -1,6 +1,8 @@
 /**
- * Endpoints of labelled services in Kubernetes: it copies the labels of a service to its EndpointSlices. They are listed in pages and then watched. A
- * version that the server has forgotten (410 Gone) starts a new list (https://kubernetes.io/docs/reference/using-api/api-concepts/).
+ * Endpoints of labelled services in Kubernetes: it copies the labels of a service to its
+ * EndpointSlices. They are listed in pages and then watched. A version that the server has
+ * forgotten (410 Gone) starts a new list
+ * (https://kubernetes.io/docs/reference/using-api/api-concepts/).
  */
 import { hostForUrl, memberAt } from '../../../base/index.ts'
 import { ANSWER_MS_MAX, type HttpAnswer, type SourceIo } from '../io.ts'
@@ -167,7 +169,10 @@ function parsed(text: string): unknown {
   }
 }
 
-/** The slices after the events of a watch; undefined: the server has forgotten the version. @throws SourceError */
+/**
+ * The slices after the events of a watch; undefined: the server has forgotten the version.
+ * @throws SourceError
+ */
 function withEvents(
   known: Known,
   text: string,

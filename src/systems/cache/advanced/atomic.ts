@@ -1,4 +1,7 @@
-/** Changes of one entry that depend on what it holds: compare and swap, counting, appending, a longer life. */
+/**
+ * Changes of one entry that depend on what it holds: compare and swap, counting, appending, a
+ * longer life.
+ */
 import {
   type AtomicOperation,
   type CacheMetadata,

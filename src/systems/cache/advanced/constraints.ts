@@ -21,7 +21,8 @@ interface Constraint {
 type Check = (value: unknown) => string | undefined
 
 /**
- * Constraints stand in a list, with a message of their own if need be, or by their names: `{"max_value":3}`.
+ * Constraints stand in a list, with a message of their own if need be, or by their names:
+ * `{"max_value":3}`.
  * @throws CacheInputError
  */
 export function conditionsIn({ text }: RawJson): Conditions {
@@ -52,7 +53,10 @@ export function conditionsIn({ text }: RawJson): Conditions {
   }
 }
 
-/** Makes the check of a constraint with its limit. @throws CacheInputError for a limit that makes no sense */
+/**
+ * Makes the check of a constraint with its limit.
+ * @throws CacheInputError for a limit that makes no sense
+ */
 type CheckMaker = (limit: unknown, type: string) => Check
 
 const CHECKS: ReadonlyMap<string, CheckMaker> = new Map([

@@ -1,4 +1,7 @@
-/** Parts of JSON values. They stay text, so that numbers keep their spelling and only what an operation compares is parsed. */
+/**
+ * Parts of JSON values. They stay text, so that numbers keep their spelling and only what an
+ * operation compares is parsed.
+ */
 import {
   canonicalJson,
   encodeJson,
@@ -57,7 +60,10 @@ export function objectOf(members: Iterable<readonly [key: string, text: string]>
 /** A text without escapes is its own canonical form, and most members of sets are such texts. */
 const PLAIN = /^"[ !#-[\]-~]*"$/
 
-/** The same for equal values, however they are written: `1` and `1.0`, or objects with their keys in another order. */
+/**
+ * The same for equal values, however they are written: `1` and `1.0`, or objects with their keys in
+ * another order.
+ */
 export function identityOf(text: string): string {
   return PLAIN.test(text) ? text : canonicalJson(parseJson(text))
 }
@@ -68,7 +74,10 @@ export function numberIn(text: string): number | bigint | undefined {
   return typeof value === 'number' || typeof value === 'bigint' ? value : undefined
 }
 
-/** A number that was written with a fraction keeps one. Undefined: the sum is larger than a number can be. */
+/**
+ * A number that was written with a fraction keeps one. Undefined: the sum is larger than a number
+ * can be.
+ */
 export function sumText(text: string, by: number): string | undefined {
   const value = numberIn(text) ?? 0
   const sum = Number(value) + by

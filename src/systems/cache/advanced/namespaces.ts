@@ -1,4 +1,7 @@
-/** Operations on many entries: those of a namespace that this node holds, selected by a pattern and by conditions. */
+/**
+ * Operations on many entries: those of a namespace that this node holds, selected by a pattern and
+ * by conditions.
+ */
 import { type Before, type Env, heapPop, heapPush } from '../../../base/index.ts'
 import {
   type CacheOptions,

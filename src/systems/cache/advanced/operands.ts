@@ -1,4 +1,7 @@
-/** What a client gives an operation on a structure. Different clients put the same thing in different members. */
+/**
+ * What a client gives an operation on a structure. Different clients put the same thing in
+ * different members.
+ */
 import { RawJson, type StructureOperation, sliceAt } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
 import { elementsOf, kindOf, membersOf, numberIn } from './json-parts.ts'
@@ -29,7 +32,10 @@ export function operandsOf(operation: StructureOperation) {
 
   return {
     values: given as readonly string[],
-    /** The first of the values. @throws CacheInputError when there is none */
+    /**
+     * The first of the values.
+     * @throws CacheInputError when there is none
+     */
     get value(): string {
       const [first] = given
       if (first === undefined) throw new CacheInputError('the operation needs a value in values')

@@ -1,11 +1,17 @@
-/** Regular expressions of clients. JavaScript can try for ever to match a short one, so each try has a time limit, which only `node:vm` can set. */
+/**
+ * Regular expressions of clients. JavaScript can try for ever to match a short one, so each try has
+ * a time limit, which only `node:vm` can set.
+ */
 import { runInThisContext } from 'node:vm'
 import { errorLine } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
 
 /** Nobody else is served meanwhile. */
 const TIME_MAX_MS = 100
-/** How often a try is repeated that hardly ran in its time, because other programs had the processor. */
+/**
+ * How often a try is repeated that hardly ran in its time, because other programs had the
+ * processor.
+ */
 const TRIES_MAX = 5
 
 /** Of this thread. Node.js 22.18 measures only the whole process. */

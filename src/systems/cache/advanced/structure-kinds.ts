@@ -23,7 +23,10 @@ export interface Done {
 type Operations<S> = Readonly<Record<string, (structure: S, operands: Operands) => Done>>
 
 export interface StructureKind<S = unknown> {
-  /** @param text of the stored value. @throws CacheInputError for one of another kind */
+  /**
+   * @param text of the stored value.
+   * @throws CacheInputError for one of another kind
+   */
   read(text: string): S
   readonly empty: string
   write(structure: S): RawJson
@@ -116,7 +119,10 @@ const set = listed({
   },
 })
 
-/** Takes out one element. @param place from the end if negative */
+/**
+ * Takes out one element.
+ * @param place from the end if negative
+ */
 function taken(elements: string[], place: number, whenEmpty: string): Done {
   if (elements.length === 0) return failed(whenEmpty)
   const element = elements.at(place)

@@ -1,4 +1,7 @@
-/** What this node holds: values and the traces of deleted ones in memory, and in its storage where it has one. */
+/**
+ * What this node holds: values and the traces of deleted ones in memory, and in its storage where
+ * it has one.
+ */
 import type { CacheLevel, CacheMetadata } from '../../../wire/index.ts'
 import type { Copy, DatedKey, Stamp } from './copy.ts'
 import type { JoinedText } from './joined-text.ts'
@@ -9,11 +12,16 @@ export interface Copies {
     text: string,
     levels: ReadonlySet<CacheLevel>,
   ): Found | undefined | Promise<Found | undefined>
-  /** Makes the next access to many entries faster. @param keys as programs write them */
+  /**
+   * Makes the next access to many entries faster.
+   * @param keys as programs write them
+   */
   prefetch(keys: readonly string[]): void
   /**
-   * Appends the value of an entry in memory to a text. False: nothing was appended or counted, and {@link find} finds the entry.
-   * @param key as programs write it. @param number its place among those of the latest {@link prefetch}
+   * Appends the value of an entry in memory to a text. False: nothing was appended or counted, and
+   * {@link find} finds the entry.
+   * @param key as programs write it.
+   * @param number its place among those of the latest {@link prefetch}
    * @param isUsable whether what a node wrote may be used, by when it came here
    */
   addValue(
@@ -27,27 +35,35 @@ export interface Copies {
   /** When and by whom an entry was last written, for its next write. */
   stamp(text: string): Stamp | undefined
   /**
-   * Keeps the newer of two, and removes what was computed from the older one. With a storage the answer comes when the copy is in it.
+   * Keeps the newer of two, and removes what was computed from the older one. With a storage the
+   * answer comes when the copy is in it.
    * @param from where it comes from; undefined: it was written here
    */
   keep(copy: Copy, levels: ReadonlySet<CacheLevel>, from?: string): Kept | Promise<Kept>
   /**
-   * Replaces the value of an entry that the same node wrote last, if nothing else of it changes: most writes are such. False: {@link keep} a copy, and
-   * nothing happened.
-   * @param stamp gives the write a time and a count, by when the entry was written last; undefined: it must not be done so
+   * Replaces the value of an entry that the same node wrote last, if nothing else of it changes:
+   * most writes are such. False: {@link keep} a copy, and nothing happened.
+   * @param stamp gives the write a time and a count, by when the entry was written last; undefined:
+   *   it must not be done so
    */
   rewrite(
     write: PlainWrite,
     stamp: (key: string, now: number, seenAt: number) => Rewriting | undefined,
   ): boolean
   /**
-   * Removes values as if they had never been here, and what was computed from them: they may be stored again. What comes here meanwhile stays.
-   * @param matches is also asked about keys that entries were computed from. @param by who asked, for explanations; @returns how many
+   * Removes values as if they had never been here, and what was computed from them: they may be
+   * stored again. What comes here meanwhile stays.
+   * @param matches is also asked about keys that entries were computed from.
+   * @param by who asked, for explanations
+   * @returns how many
    */
   drop(matches: (copy: DatedKey) => boolean, by: string): Promise<number>
   /** What is in memory, deletions included. */
   all(): Iterable<Copy>
-  /** Values in memory by the text of their keys. This does not count as reading them. They may change between two steps. */
+  /**
+   * Values in memory by the text of their keys. This does not count as reading them. They may
+   * change between two steps.
+   */
   held(): Iterable<readonly [text: string, Found]>
   /** Why an entry is not here; undefined: it never was, or that was long ago. */
   departure(text: string): Departure | undefined
@@ -62,9 +78,14 @@ export interface Copies {
 export interface PlainWrite {
   /** The whole text of the key. */
   readonly key: string
-  /** How much of it is the namespace: with colons in their names, two keys can have the same text. */
+  /**
+   * How much of it is the namespace: with colons in their names, two keys can have the same text.
+   */
   readonly namespaceLength: number
-  /** Its place among the keys of the latest {@link Copies.prefetch}; behind all of them: it is none of them. */
+  /**
+   * Its place among the keys of the latest {@link Copies.prefetch}; behind all of them: it is none
+   * of them.
+   */
   readonly number: number
   /** Of the value. */
   readonly text: string

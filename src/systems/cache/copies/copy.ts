@@ -12,19 +12,26 @@ export interface Copy {
   /** Undefined: the entry was deleted, which nodes that still have a value learn from this copy. */
   readonly value: RawJson | undefined
   readonly metadata: CacheMetadata
-  /** Unix seconds; always later than what the writer had seen of this entry, whatever its clock says. */
+  /**
+   * Unix seconds; always later than what the writer had seen of this entry, whatever its clock
+   * says.
+   */
   readonly writtenAt: number
   /** For nodes that compare by it. */
   readonly clock: VectorClock
   /** URL of the node that wrote it. */
   readonly writer: string
-  /** When it was written, in the monotonic time of this process. Undefined: {@link writtenAt} is all that is known. */
+  /**
+   * When it was written, in the monotonic time of this process. Undefined: {@link writtenAt} is all
+   * that is known.
+   */
   readonly bornMs?: number | undefined
 }
 
 /**
- * What each write makes. V8 puts object literals into the old generation once it has seen many of them survive, and there each would keep its value until
- * the next full collection. It does not do so with what a constructor makes.
+ * What each write makes. V8 puts object literals into the old generation once it has seen many of
+ * them survive, and there each would keep its value until the next full collection. It does not do
+ * so with what a constructor makes.
  */
 export class NewCopy implements Copy {
   readonly key: CacheKey
@@ -64,8 +71,9 @@ export type Dated = Pick<Copy, 'bornMs' | 'writtenAt'>
 export type DatedKey = Dated & Pick<Copy, 'key'>
 
 /**
- * A total order, so that nodes end with the same copy in whatever order they get them. Vector clocks alone leave copies unordered, and mixed with time
- * they could go in a circle; time suffices because {@link Copy.writtenAt} follows what its writer had seen.
+ * A total order, so that nodes end with the same copy in whatever order they get them. Vector
+ * clocks alone leave copies unordered, and mixed with time they could go in a circle; time suffices
+ * because {@link Copy.writtenAt} follows what its writer had seen.
  */
 export function isNewer(a: Copy, b: Copy, clock: Clock): boolean {
   const difference = compareTimes(a, b, clock)
@@ -80,8 +88,8 @@ const AHEAD_SECONDS_MAX = 1_800
 /**
  * When a copy was written, for comparing it with others. Unix seconds
  *
- * A copy that was written while a clock was far ahead would win over all that is written once the clock is right. So it counts as written when it was
- * by the clock of this node.
+ * A copy that was written while a clock was far ahead would win over all that is written once the
+ * clock is right. So it counts as written when it was by the clock of this node.
  */
 export function countedAt(copy: Dated, clock: Clock): number {
   const bornAt = clock.wall() - ageSeconds(copy, clock)
@@ -94,28 +102,39 @@ export function compareTimes(a: Dated, b: Dated, clock: Clock): number {
   if (difference === 0) return 0
   const [earlier, later] = difference > 0 ? [b, a] : [a, b]
   const laterAt = countedAt(later, clock)
-  // Of two that were far ahead, the clocks of their writers know the order better than the way here.
+  // Of two that were far ahead, the clocks of their writers know the order better than the way
+  // here.
   if (laterAt === later.writtenAt || countedAt(earlier, clock) !== earlier.writtenAt)
     return difference
   return difference > 0 ? laterAt - earlier.writtenAt : earlier.writtenAt - laterAt
 }
 
-/** Smaller than any pause between two writes, and larger than the precision of Unix seconds as a number. */
+/**
+ * Smaller than any pause between two writes, and larger than the precision of Unix seconds as a
+ * number.
+ */
 const STEP_SECONDS = 1e-6
 
-/** When a write happens that follows another one. @param seen its time; 0: none */
+/**
+ * When a write happens that follows another one.
+ * @param seen its time; 0: none
+ */
 export function timeAfter(now: number, seen: number): number {
   return Math.max(now, seen + STEP_SECONDS)
 }
 
-/** The same for all that one node writes. What it wrote while its clock was far ahead does not count. @param last time of its latest write */
+/**
+ * The same for all that one node writes. What it wrote while its clock was far ahead does not
+ * count.
+ * @param last time of its latest write
+ */
 export function timeAfterLast(now: number, last: number, seen = 0): number {
   return timeAfter(now, last - now > AHEAD_SECONDS_MAX ? seen : Math.max(last, seen))
 }
 
 /**
- * How long ago a copy was written. The wall clock may have been set since, or differ from that of the writer. So it counts only where nothing else is
- * known.
+ * How long ago a copy was written. The wall clock may have been set since, or differ from that of
+ * the writer. So it counts only where nothing else is known.
  */
 export function ageSeconds({ bornMs, writtenAt }: Dated, clock: Clock): number {
   return bornMs === undefined

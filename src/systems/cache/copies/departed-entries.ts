@@ -1,8 +1,9 @@
 /**
  * Why entries are not here any more, for as many of the latest as there is room for.
  *
- * A full cache loses an entry with each write. What is known of such is a few numbers outside of the heap, found by the hash of the key: objects that
- * live for seconds only would be the most expensive garbage.
+ * A full cache loses an entry with each write. What is known of such is a few numbers outside of
+ * the heap, found by the hash of the key: objects that live for seconds only would be the most
+ * expensive garbage.
  */
 import { hash64 } from '../../../base/index.ts'
 import type { Departure } from './copies.ts'
@@ -85,7 +86,9 @@ const CHARACTERS_EACH = 500
 /** Those that somebody removed. */
 class RemovedEntries {
   readonly #max: number
-  /** Takes new ones. When it is full it replaces the elder one, so that forgetting costs nothing. */
+  /**
+   * Takes new ones. When it is full it replaces the elder one, so that forgetting costs nothing.
+   */
   #younger = new Map<string, Departure>()
   #elder = new Map<string, Departure>()
   #characters = 0

@@ -1,4 +1,7 @@
-/** A text that is joined from bytes of many values. To make a text of each one first would take three times as long. */
+/**
+ * A text that is joined from bytes of many values. To make a text of each one first would take
+ * three times as long.
+ */
 import { Buffer } from 'node:buffer'
 
 const BYTES_MIN = 64 * 1024

@@ -1,4 +1,7 @@
-/** Copies in memory, and traces of deleted ones: without them a node that was away would bring deleted entries back. */
+/**
+ * Copies in memory, and traces of deleted ones: without them a node that was away would bring
+ * deleted entries back.
+ */
 import { type Cancel, type Env, inTimeSlices } from '../../../base/index.ts'
 import { type CacheLevel, type CacheMetadata, missingVersion } from '../../../wire/index.ts'
 import { LocalCache, type RemovalReason } from '../engine/local-cache.ts'
@@ -36,7 +39,10 @@ import {
   writtenAtIn,
 } from './packed-copy.ts'
 
-/** Share of the limit that entries fill; the rest is for traces, and for what the garbage collector has not cleared away yet. */
+/**
+ * Share of the limit that entries fill; the rest is for traces, and for what the garbage collector
+ * has not cleared away yet.
+ */
 const ENTRIES_SHARE = 0.8
 /** One trace for as many bytes of the limit, and one reason why an entry left. */
 const BYTES_PER_TRACE = 16_000
@@ -49,7 +55,10 @@ const EXPIRED_MAX = 5_000
 /** More would push each other out of the processor's cache. */
 const PREFETCHED_MAX = 256
 
-/** What {@link Copies} do are fields here, so that others can take over all but some: `{ ...copies, keep }`. */
+/**
+ * What {@link Copies} do are fields here, so that others can take over all but some: `{ ...copies,
+ * keep }`.
+ */
 export class MemoryCopies implements Copies {
   readonly downMs = 0
   readonly #env: Pick<Env, 'clock' | 'timers'>
@@ -155,7 +164,8 @@ export class MemoryCopies implements Copies {
       return 'stored'
     }
     if (sizeBytes > this.#entries.bytesMax) {
-      // What a newer one replaces elsewhere is out of date here; what was written here in vain leaves all as it was.
+      // What a newer one replaces elsewhere is out of date here; what was written here in vain
+      // leaves all as it was.
       if (from !== undefined) this.#remove(text, from)
       return 'too_large'
     }

@@ -1,6 +1,6 @@
 /**
- * A copy as it lies in memory: its numbers, key and value as bytes, and one object for all that was written to the same namespace by the same node in the
- * same way.
+ * A copy as it lies in memory: its numbers, key and value as bytes, and one object for all that was
+ * written to the same namespace by the same node in the same way.
  */
 import { copiedText, type VectorClock } from '../../../base/index.ts'
 import { type CacheKey, type CacheMetadata, RawJson } from '../../../wire/index.ts'
@@ -142,7 +142,10 @@ export function receivedMsIn(place: Place): number {
   return numberAt(place, RECEIVED_MS)
 }
 
-/** Of the next write, where nothing else changes. @param nowMs monotonic */
+/**
+ * Of the next write, where nothing else changes.
+ * @param nowMs monotonic
+ */
 export function stampIn(
   { at, numbers }: Place,
   writtenAt: number,
@@ -230,7 +233,9 @@ export function heldKey(place: Place, text: string, origin: Origin): HeldKey {
   }
 }
 
-/** What an entry takes in the arrays of its cache, which are up to twice as long as they have to be. */
+/**
+ * What an entry takes in the arrays of its cache, which are up to twice as long as they have to be.
+ */
 const ENTRY_BYTES = 200
 /** A tag, a region, a count of another node. */
 const PART_BYTES = 200
@@ -239,7 +244,10 @@ const DEPENDENCY_BYTES = 1_000
 /** No entry takes less. */
 export const HELD_BYTES_MIN = ENTRY_BYTES + packedBytes(NUMBERS * 8 + 1)
 
-/** What it takes in memory. @param text of its key */
+/**
+ * What it takes in memory.
+ * @param text of its key
+ */
 export function heldBytes(text: string, { clock, key, metadata, value, writer }: Copy): number {
   const parts =
     key.tags.length +

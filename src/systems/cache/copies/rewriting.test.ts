@@ -10,7 +10,10 @@ import { MemoryCopies } from './memory-copies.ts'
 const UNKNOWN_PLACE = 2 ** 30
 const [ADA, BOB] = ['ws://ada:1', 'ws://bob:1']
 
-/** A node without others. @param replaces whether it replaces values where they are */
+/**
+ * A node without others.
+ * @param replaces whether it replaces values where they are
+ */
 function created(replaces: boolean) {
   const env = createVirtualEnv({ seed: 1 })
   const memory = new MemoryCopies(env, 100_000)

@@ -1,11 +1,14 @@
 /**
- * Copies in the node's storage (L2), beside those in memory: they survive a restart, and there may be far more of them.
+ * Copies in the node's storage (L2), beside those in memory: they survive a restart, and there may
+ * be far more of them.
  *
- * What is stored is known in memory without its values, so that a miss asks no disk, and an older copy never replaces a newer one. Small values lie with
- * what is known of them, large ones apart: a restart reads the former only.
+ * What is stored is known in memory without its values, so that a miss asks no disk, and an older
+ * copy never replaces a newer one. Small values lie with what is known of them, large ones apart: a
+ * restart reads the former only.
  *
- * The storage has a time of its own, in which entries expire. It begins as that of the wall clock and does not jump when that is set. From one run to the
- * next it goes on by what the wall clock says, and never back.
+ * The storage has a time of its own, in which entries expire. It begins as that of the wall clock
+ * and does not jump when that is set. From one run to the next it goes on by what the wall clock
+ * says, and never back.
  */
 import {
   type Cancel,
@@ -47,7 +50,10 @@ export interface StoredCopiesLimits {
   readonly tombstoneSeconds: number
 }
 
-/** The name under which the Python implementation keeps its own: a node that takes over such a database has them too. */
+/**
+ * The name under which the Python implementation keeps its own: a node that takes over such a
+ * database has them too.
+ */
 const ENTRIES = 'mpreg:cache.l2'
 const VALUES = 'mpreg:cache.l2.values'
 const DELETED = 'mpreg:cache.l2.deleted'
@@ -97,7 +103,10 @@ export class StoredCopies implements Copies {
   readonly #index: LocalCache<Indexed>
   /** Entries that were in the storage only, and were invalidated. */
   #invalidatedHere = 0
-  /** The storage may work on several changes at once: those of an entry are made one after the other. */
+  /**
+   * The storage may work on several changes at once: those of an entry are made one after the
+   * other.
+   */
   readonly #changes = new KeyedMutex()
   #lastWriter = ''
   #readsInMemory = 0
@@ -254,7 +263,10 @@ export class StoredCopies implements Copies {
       .catch((error) => this.#failed(error))
   }
 
-  /** Where the storage has no room for it, nothing older of it stays there either. @throws StorageError when something older may be there */
+  /**
+   * Where the storage has no room for it, nothing older of it stays there either.
+   * @throws StorageError when something older may be there
+   */
   async #write(
     text: string,
     copy: Copy,

@@ -1,5 +1,6 @@
 /**
- * A copy as text, for the storage: a line with what is known of it, its metadata, and the value. A large value has a row of its own.
+ * A copy as text, for the storage: a line with what is known of it, its metadata, and the value. A
+ * large value has a row of its own.
  *
  * Rows of the Python implementation are entries as nodes send them, and are read too.
  */
@@ -59,7 +60,10 @@ export function rowsOf(
   }
 }
 
-/** Undefined: it is no such row. @param nodeId of this node, which wrote what a Python node left here */
+/**
+ * Undefined: it is no such row.
+ * @param nodeId of this node, which wrote what a Python node left here
+ */
 export function readRow(row: string, nodeId: string): StoredCopy | undefined {
   try {
     return row.startsWith('{') ? readEntry(row, nodeId) : readOwn(row)

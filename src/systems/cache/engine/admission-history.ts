@@ -1,8 +1,10 @@
-/** What a cache has learned about when entries are read again. Time is counted in uses of the cache. */
+/**
+ * What a cache has learned about when entries are read again. Time is counted in uses of the cache.
+ */
 
 /**
- * Class 0 has the entries that were read once. The others are by the distance between two reads: within an eighth of as many uses as there are entries,
- * within a quarter, and so on.
+ * Class 0 has the entries that were read once. The others are by the distance between two reads:
+ * within an eighth of as many uses as there are entries, within a quarter, and so on.
  */
 export const CLASSES = 8
 const DOUBLINGS_BELOW_SIZE = 5
@@ -50,8 +52,9 @@ export function createLessons() {
   let sizeLogarithm = 0
 
   /**
-   * An entry is kept up to the step where the reads so far, divided by the time they took, are most. From the last step backward: as long as waiting
-   * for what comes next is worth more, both are one.
+   * An entry is kept up to the step where the reads so far, divided by the time they took, are
+   * most. From the last step backward: as long as waiting for what comes next is worth more, both
+   * are one.
    */
   function judge(kind: number): void {
     const first = kind * AGES
@@ -90,7 +93,10 @@ export function createLessons() {
   draw(0)
 
   return {
-    /** @param distance logarithm of the uses between two reads of an entry; {@link NEVER}: it was read once */
+    /**
+     * @param distance logarithm of the uses between two reads of an entry; {@link NEVER}: it was
+     *   read once
+     */
     classOf(distance: number): number {
       if (distance === NEVER) return 0
       const kind = Math.floor(distance - sizeLogarithm) + DOUBLINGS_BELOW_SIZE

@@ -1,13 +1,17 @@
 /**
- * Bytes outside of the heap, in blocks of one size that are chained. What comes and goes there leaves no garbage: the memory it takes is as large as what
- * is stored, while a heap grows to several times of that before it is cleared.
+ * Bytes outside of the heap, in blocks of one size that are chained. What comes and goes there
+ * leaves no garbage: the memory it takes is as large as what is stored, while a heap grows to
+ * several times of that before it is cleared.
  */
 import { grown } from './slots.ts'
 
 export const BLOCK_BYTES = 256
 /** Memory is taken from the system in such parts. */
 const SEGMENT_BLOCKS = 4096
-/** The first part is smaller, since many tables stay nearly empty. The block indexes from here to the second part are unused. */
+/**
+ * The first part is smaller, since many tables stay nearly empty. The block indexes from here to
+ * the second part are unused.
+ */
 const FIRST_SEGMENT_BLOCKS = 128
 const END = -1
 
@@ -86,7 +90,8 @@ export class ByteBlocks {
     const from = this.#segments.length * SEGMENT_BLOCKS
     const blocks = from === 0 ? FIRST_SEGMENT_BLOCKS : SEGMENT_BLOCKS
     const to = from + blocks
-    // No other thread gets it. V8 counts plain buffers towards its next full collection, and would run one every few megabytes while a cache fills.
+    // No other thread gets it. V8 counts plain buffers towards its next full collection, and would
+    // run one every few megabytes while a cache fills.
     const segment = new SharedArrayBuffer(blocks * BLOCK_BYTES)
     this.#segments.push(Buffer.from(segment))
     this.#numbers.push(new Float64Array(segment))

@@ -1,14 +1,19 @@
 /**
- * The order of `cost_based`: first to leave is the entry whose stay is worth the least. The worth of a stay is the cost that the next read saves, times
- * the chance that it comes, for each byte and each moment until then.
+ * The order of `cost_based`: first to leave is the entry whose stay is worth the least. The worth
+ * of a stay is the cost that the next read saves, times the chance that it comes, for each byte and
+ * each moment until then.
  *
- * That chance is learned. Entries are in classes by how soon they were read again so far, and for each class the cache counts after how long the next
- * read came. So it keeps what is read often, lets pass what is read once, holds on to a part of a loop that is too long for it, and notices when what
- * was read often is not read any more. This is the idea of LHD (Beckmann, Chen, Cidon: "LHD: Improving cache hit rate by maximizing hit density",
- * NSDI 2018), with two differences. An entry's worth at an age is that of the best moment to give it up (the Gittins index), and nothing is drawn at
- * random: the entries of a class are in a list by their last use, and the one at either end is worth the least.
+ * That chance is learned. Entries are in classes by how soon they were read again so far, and for
+ * each class the cache counts after how long the next read came. So it keeps what is read often,
+ * lets pass what is read once, holds on to a part of a loop that is too long for it, and notices
+ * when what was read often is not read any more. This is the idea of LHD (Beckmann, Chen, Cidon:
+ * "LHD: Improving cache hit rate by maximizing hit density", NSDI 2018), with two differences. An
+ * entry's worth at an age is that of the best moment to give it up (the Gittins index), and nothing
+ * is drawn at random: the entries of a class are in a list by their last use, and the one at either
+ * end is worth the least.
  *
- * Of entries that left, a table remembers the hash and the last use, so that the cache also learns from what it should have kept.
+ * Of entries that left, a table remembers the hash and the last use, so that the cache also learns
+ * from what it should have kept.
  */
 
 import { CLASSES, createLessons, NEVER, nextDistance } from './admission-history.ts'
@@ -16,18 +21,26 @@ import { DepartedTable } from './departed-table.ts'
 import { NONE, SlotLists } from './slot-lists.ts'
 import { type EvictionOrder, grown, type SlotFacts } from './slots.ts'
 
-/** Costs for each byte, by powers of two; those of one millisecond for each byte are in the middle. */
+/**
+ * Costs for each byte, by powers of two; those of one millisecond for each byte are in the middle.
+ */
 const PRICES = 64
 const PRICE_MIDDLE = 40
 /** A read that finds nothing takes about this long, whatever the value cost. */
 const COST_MIN_MS = 1
-/** A lesson is drawn whenever the cache was used as often as it has entries; and no more often than this. */
+/**
+ * A lesson is drawn whenever the cache was used as often as it has entries; and no more often than
+ * this.
+ */
 const LESSON_MIN = 1_000
 /** Half of the number of entries. */
 const SOON_SHIFT = 1
 /** The younger end of a list must be worth less by more than chance. */
 const CLEARLY = 0.95
-/** While one end of a list is worth less than all others were, it is evicted from without comparing again, this many times. */
+/**
+ * While one end of a list is worth less than all others were, it is evicted from without comparing
+ * again, this many times.
+ */
 const UNCOMPARED_MAX = 8
 
 const POWERS = Float64Array.from({ length: PRICES }, (_, price) => 2 ** (price - PRICE_MIDDLE))
@@ -42,16 +55,27 @@ export class CostScoreOrder implements EvictionOrder {
   readonly #lessons = createLessons()
   #departed = new DepartedTable(1)
   #facts: SlotFacts | undefined
-  /** Two numbers for each slot, side by side since they are read together: the last use, and the logarithm of the uses to expect until the next. */
+  /**
+   * Two numbers for each slot, side by side since they are read together: the last use, and the
+   * logarithm of the uses to expect until the next.
+   */
   #lastUses = new Uint32Array(0)
   #distances = new Float32Array(0)
   #size = 0
-  /** Uses so far, within 32 bits: what was not used for four billion uses looks younger than it is. */
+  /**
+   * Uses so far, within 32 bits: what was not used for four billion uses looks younger than it is.
+   */
   #now = 0
   #lessonAt = 0
-  /** An entry that is used again this soon is far from eviction. It stays where it is in its list, which spares most of the work of most reads. */
+  /**
+   * An entry that is used again this soon is far from eviction. It stays where it is in its list,
+   * which spares most of the work of most reads.
+   */
   #soon = 0
-  /** The list chosen last, whether from its younger end, the worth of the second best then, and how often that was relied on. */
+  /**
+   * The list chosen last, whether from its younger end, the worth of the second best then, and how
+   * often that was relied on.
+   */
   #chosen = NONE
   #isYounger = false
   #limit = 0

@@ -1,7 +1,12 @@
-/** When entries that left were used last, for about as many as asked for. An entry of another one's place replaces it. */
+/**
+ * When entries that left were used last, for about as many as asked for. An entry of another one's
+ * place replaces it.
+ */
 export class DepartedTable {
   readonly #mask: number
-  /** Of each place a hash, the last use and the distance, side by side since they are read together. */
+  /**
+   * Of each place a hash, the last use and the distance, side by side since they are read together.
+   */
   readonly #facts: Int32Array
   readonly #distances: Float32Array
 

@@ -1,4 +1,6 @@
-/** Which entries were computed from which others. What an entry depends on need not be in the cache. */
+/**
+ * Which entries were computed from which others. What an entry depends on need not be in the cache.
+ */
 export class Dependents {
   /** By what they depend on. */
   readonly #dependents = new Map<string, Set<string>>()

@@ -11,7 +11,10 @@ export interface EntryTable<V> {
   hash(key: string): number
   /** The same as {@link slotOf}, for callers that need the hash anyway. */
   find(key: string, hash: number): number
-  /** @param key is not there yet. @returns the lowest slot that is free, or the next one */
+  /**
+   * @param key is not there yet.
+   * @returns the lowest slot that is free, or the next one
+   */
   add(key: string, hash: number, value: V): number
   replace(slot: number, key: string, value: V): void
   remove(slot: number): void
@@ -25,15 +28,19 @@ export interface EntryTable<V> {
 /**
  * On the heap: the fastest, for values of any kind.
  *
- * A map of JavaScript finds a key soonest, since strings keep their hash. But it takes several times as long to put one in, or to find that there is none.
- * So all keys are in an index, and those that were looked for in a map as well.
+ * A map of JavaScript finds a key soonest, since strings keep their hash. But it takes several
+ * times as long to put one in, or to find that there is none. So all keys are in an index, and
+ * those that were looked for in a map as well.
  */
 export class HeapTable<V> implements EntryTable<V> {
   readonly #hashStart: number
   readonly #index = new SlotIndex(SLOTS_MIN)
   readonly #lookedFor = new Map<string, number>()
   readonly #free: number[] = []
-  /** Of each slot its key, its value, and whether it was looked for, side by side since they are read together. Undefined: it is free. */
+  /**
+   * Of each slot its key, its value, and whether it was looked for, side by side since they are
+   * read together. Undefined: it is free.
+   */
   readonly #cells: (string | V | boolean | undefined)[] = []
   #size = 0
 

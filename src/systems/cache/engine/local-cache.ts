@@ -5,7 +5,8 @@
  *     cache.put('eurusd', '1.08', { costMs: 40, ttlSeconds: 60 })
  *     cache.get('eurusd')   // '1.08'
  *
- * Its limits hold after every operation, and an operation takes constant or logarithmic time, whatever there is to evict or to expire.
+ * Its limits hold after every operation, and an operation takes constant or logarithmic time,
+ * whatever there is to evict or to expire.
  */
 import type { Clock } from '../../../base/index.ts'
 import { CostScoreOrder } from './cost-score.ts'
@@ -21,11 +22,17 @@ export interface LocalCacheOptions<V> {
   /** At least 1, as that of bytes. Default: no limit. */
   readonly entriesMax?: number
   readonly bytesMax?: number
-  /** What leaves first: the entry whose stay is worth the least (see cost-score.ts), or the one that was not used for longest. Default: `cost_based`. */
+  /**
+   * What leaves first: the entry whose stay is worth the least (see cost-score.ts), or the one that
+   * was not used for longest. Default: `cost_based`.
+   */
   readonly policy?: 'cost_based' | 'lru'
   /** Default: on the heap, for keys that the program chooses itself. */
   readonly table?: EntryTable<V>
-  /** Called when an entry leaves, other than because another value replaces it. It must not change the cache; the entry is still in the table. */
+  /**
+   * Called when an entry leaves, other than because another value replaces it. It must not change
+   * the cache; the entry is still in the table.
+   */
   readonly onRemoved?: (key: string, reason: RemovalReason, slot: number) => void
 }
 
@@ -109,7 +116,10 @@ export class LocalCache<V> {
     return undefined
   }
 
-  /** The slot of an entry, for callers that read the table themselves; {@link NONE}: there is none. Does not count as a use. */
+  /**
+   * The slot of an entry, for callers that read the table themselves; {@link NONE}: there is none.
+   * Does not count as a use.
+   */
   find(key: string): number {
     const slot = this.#table.slotOf(key)
     return slot === NONE || this.#isOver(slot) ? NONE : slot
@@ -124,7 +134,10 @@ export class LocalCache<V> {
     return true
   }
 
-  /** The table has another value for an entry, which is as large as the one before and lives as long. */
+  /**
+   * The table has another value for an entry, which is as large as the one before and lives as
+   * long.
+   */
   rewritten(slot: number): void {
     this.#reads[slot] = 0
     this.#order.use(slot, true)
@@ -141,7 +154,10 @@ export class LocalCache<V> {
     return this.#reads[slot] as number
   }
 
-  /** False: it is larger than the whole cache. Nothing was evicted for it, and what was there is still there. */
+  /**
+   * False: it is larger than the whole cache. Nothing was evicted for it, and what was there is
+   * still there.
+   */
   put(key: string, value: V, details: EntryDetails = NO_DETAILS): boolean {
     const { dependencies = NO_KEYS, sizeBytes = 0 } = details
     if (sizeBytes > this.bytesMax) return false
@@ -167,7 +183,10 @@ export class LocalCache<V> {
     return true
   }
 
-  /** False when there was none. @param reason for `onRemoved` */
+  /**
+   * False when there was none.
+   * @param reason for `onRemoved`
+   */
   delete(key: string, reason: RemovalReason = 'deleted'): boolean {
     const slot = this.#table.slotOf(key)
     if (slot === NONE) return false
@@ -176,7 +195,10 @@ export class LocalCache<V> {
     return wasThere
   }
 
-  /** Removes what was computed from an entry, directly or by way of others; the entry itself stays. @returns how many */
+  /**
+   * Removes what was computed from an entry, directly or by way of others; the entry itself stays.
+   * @returns how many
+   */
   invalidateDependents(key: string): number {
     if (this.#dependents.isEmpty) return 0
     let removed = 0
@@ -189,7 +211,11 @@ export class LocalCache<V> {
     return removed
   }
 
-  /** Removes entries whose time is over, at most `max`. They also make room for new ones, and are never returned. @returns how many */
+  /**
+   * Removes entries whose time is over, at most `max`. They also make room for new ones, and are
+   * never returned.
+   * @returns how many
+   */
   expire(max: number): number {
     let expired = 0
     for (; expired < max; expired++) {

@@ -1,6 +1,7 @@
 /**
- * Keys and values as bytes outside of the heap, for caches of hundreds of megabytes: the process grows by little more than they hold, and the garbage
- * collector has nothing to do with them. Reading makes a value anew, which takes less than half a microsecond.
+ * Keys and values as bytes outside of the heap, for caches of hundreds of megabytes: the process
+ * grows by little more than they hold, and the garbage collector has nothing to do with them.
+ * Reading makes a value anew, which takes less than half a microsecond.
  */
 import { BLOCK_BYTES, ByteBlocks } from './byte-blocks.ts'
 import type { EntryTable } from './entry-table.ts'
@@ -12,12 +13,18 @@ import { grown, SLOTS_MIN } from './slots.ts'
 export interface Codec<V, Common> {
   /** How many numbers a value has. */
   readonly numbers: number
-  /** Writes the numbers of a value, and a text. @returns what it has in common with others, which stays an object */
+  /**
+   * Writes the numbers of a value, and a text.
+   * @returns what it has in common with others, which stays an object
+   */
   encode(value: V, into: Scratch): Common
   decode(from: Place, key: string, common: Common): V
 }
 
-/** Where an entry is: its numbers, its key, and its text. What is compared first is in the first of its cache lines. */
+/**
+ * Where an entry is: its numbers, its key, and its text. What is compared first is in the first of
+ * its cache lines.
+ */
 export interface Place {
   readonly numbers: Float64Array
   /** The first of its numbers. */
@@ -48,7 +55,10 @@ export class Scratch {
     this.numbers = new Float64Array(larger)
   }
 
-  /** Appends a text. @returns how many bytes it takes */
+  /**
+   * Appends a text.
+   * @returns how many bytes it takes
+   */
   write(text: string): number {
     this.reserve(this.length + 3 * text.length)
     const written = this.bytes.write(text, this.length)
@@ -83,7 +93,10 @@ export class PackedTable<V, Common> implements EntryTable<V> {
   /** In parts of {@link COMMONS}: an array that grows is copied as a whole. */
   readonly #commons: (Common | undefined)[][] = []
   readonly #index: SlotIndex
-  /** Of each slot, side by side since they are read together: {@link START}, {@link LENGTH}, {@link KEY_LENGTH}. */
+  /**
+   * Of each slot, side by side since they are read together: {@link START}, {@link LENGTH},
+   * {@link KEY_LENGTH}.
+   */
   #spans: Int32Array
   #scratch = new Scratch()
   /** The slot whose bytes are in the scratch. */
@@ -95,7 +108,10 @@ export class PackedTable<V, Common> implements EntryTable<V> {
   #hashed: string | undefined
   #hash = 0
 
-  /** @param hashStart see {@link hashOf}; @param capacity how many entries it has room for without copying what it knows of them */
+  /**
+   * @param hashStart see {@link hashOf}
+   * @param capacity how many entries it has room for without copying what it knows of them
+   */
   constructor(codec: Codec<V, Common>, hashStart: number, capacity: number = SLOTS_MIN) {
     this.#codec = codec
     this.#hashStart = hashStart
@@ -132,8 +148,9 @@ export class PackedTable<V, Common> implements EntryTable<V> {
   }
 
   /**
-   * Has the processor fetch entries that are needed next. They lie all over the memory, and each would be waited for. No step here depends on the one
-   * before it, so many are fetched at the same time.
+   * Has the processor fetch entries that are needed next. They lie all over the memory, and each
+   * would be waited for. No step here depends on the one before it, so many are fetched at the same
+   * time.
    * @param hashes of their keys; they are overwritten
    */
   prefetch(hashes: Int32Array, count: number): void {
@@ -201,7 +218,8 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     const textAt = this.#textAt(slot)
     if (textAt > BLOCK_BYTES)
       return this.placeOf(slot).bytes.toString('utf8', textAt - keyLength, textAt)
-    // Each eviction asks for a key. The blocks of the value lie all over the memory, and are not read for it.
+    // Each eviction asks for a key. The blocks of the value lie all over the memory, and are not
+    // read for it.
     const first = this.#spanOf(slot, START)
     const end = this.#blocks.startOf(first) + textAt
     return this.#blocks.bytesOf(first).toString('utf8', end - keyLength, end)

@@ -1,4 +1,7 @@
-/** Slots by when their time is over. A binary heap from which any of them can be taken, in logarithmic time. */
+/**
+ * Slots by when their time is over. A binary heap from which any of them can be taken, in
+ * logarithmic time.
+ */
 import { grown } from './slots.ts'
 
 export class SlotHeap {

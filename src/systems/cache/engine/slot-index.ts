@@ -1,6 +1,7 @@
 /**
- * Finds slots by the hash of their key. It reads no keys but those whose hash is the wanted one, and leaves nothing behind for the garbage collector: a
- * map of JavaScript looks at other keys on the way, and copies itself again and again while entries come and go.
+ * Finds slots by the hash of their key. It reads no keys but those whose hash is the wanted one,
+ * and leaves nothing behind for the garbage collector: a map of JavaScript looks at other keys on
+ * the way, and copies itself again and again while entries come and go.
  *
  *     const part = index.part(hash)
  *     for (let place = part.first(hash); ; place = part.next(place)) {
@@ -50,7 +51,8 @@ export class SlotIndex {
 
 class IndexPart {
   /**
-   * Each place has a slot, or {@link NONE}, and its hash. At most half of them are taken. Who finds its place taken goes to the next one that is free.
+   * Each place has a slot, or {@link NONE}, and its hash. At most half of them are taken. Who finds
+   * its place taken goes to the next one that is free.
    */
   #places = emptyPlaces(PLACES_MIN)
   #mask = 2 * PLACES_MIN - 1
@@ -80,7 +82,10 @@ class IndexPart {
     this.#put(slot, hash)
   }
 
-  /** Those behind it that are not where they belong move up. Knuth, The Art of Computer Programming 3, 6.4, algorithm R. */
+  /**
+   * Those behind it that are not where they belong move up. Knuth, The Art of Computer Programming
+   * 3, 6.4, algorithm R.
+   */
   remove(slot: number, ownHash: number): void {
     const places = this.#places
     const mask = this.#mask
@@ -121,9 +126,10 @@ function emptyPlaces(count: number): Int32Array<ArrayBuffer> {
 }
 
 /**
- * FNV-1a over the even characters and over the odd ones, which takes less time than over all in a row; with the bits mixed in the end. Within 32 bits with
- * a sign, and never 0.
- * @param start a random number where others choose the keys: who knows it could choose such that all have the same hash
+ * FNV-1a over the even characters and over the odd ones, which takes less time than over all in a
+ * row; with the bits mixed in the end. Within 32 bits with a sign, and never 0.
+ * @param start a random number where others choose the keys: who knows it could choose such that
+ *   all have the same hash
  * @param ending of the key, where it is not joined yet
  */
 export function hashOf(key: string, start: number, ending = ''): number {

@@ -1,9 +1,11 @@
 /**
- * Entries of a cache are numbered, and what is known of them is in flat arrays by that number ("slot"): an entry costs a few dozen bytes besides its
- * key and value, and nothing of it has to be traced by the garbage collector.
+ * Entries of a cache are numbered, and what is known of them is in flat arrays by that number
+ * ("slot"): an entry costs a few dozen bytes besides its key and value, and nothing of it has to be
+ * traced by the garbage collector.
  *
- * Whoever knows how many there may be makes the arrays as long at once. The system gives them memory only where they are written to, while copying them
- * when a million entries are there would hold up all else for a while.
+ * Whoever knows how many there may be makes the arrays as long at once. The system gives them
+ * memory only where they are written to, while copying them when a million entries are there would
+ * hold up all else for a while.
  */
 
 /** There is room for as many from the beginning. */

@@ -1,7 +1,8 @@
 /**
  * Notifications: what happens to the entries of a namespace, published on a topic.
  *
- * An operation only leaves a note. Conditions are checked and messages written later, some at a time, so that no operation waits for them.
+ * An operation only leaves a note. Conditions are checked and messages written later, some at a
+ * time, so that no operation waits for them.
  */
 import {
   BoundedQueue,
@@ -60,13 +61,17 @@ export interface CacheNotification {
   /** Default: all. */
   readonly on?: readonly CacheEventType[] | undefined
   /**
-   * Only events of which this holds: paths into the event with a value, or with `$eq`, `$ne`, `$lt`, `$lte`, `$gt`, `$gte`, `$in` or `$nin`.
+   * Only events of which this holds: paths into the event with a value, or with `$eq`, `$ne`,
+   * `$lt`, `$lte`, `$gt`, `$gte`, `$in` or `$nin`.
    * @example { 'cache_key.identifier': 'eurusd', 'new_value.bid': { $gte: 2 } }
    */
   readonly condition?: Readonly<Record<string, unknown>> | undefined
   /** Further members of each event. */
   readonly payload?: Readonly<Record<string, unknown>> | undefined
-  /** `metadata`: the old and the new value, the level, and details of the operation; `performance`: how long it took. Default: `['metadata']`. */
+  /**
+   * `metadata`: the old and the new value, the level, and details of the operation; `performance`:
+   * how long it took. Default: `['metadata']`.
+   */
   readonly includes?: readonly (typeof PARTS)[number][] | undefined
 }
 
@@ -138,7 +143,10 @@ export class Notifications {
     this.#oncePer = logOncePer({ clock: env.clock, intervalMs: LOGGED_EVERY_MS })
   }
 
-  /** @returns what ends it. @throws CacheInputError */
+  /**
+   * @returns what ends it.
+   * @throws CacheInputError
+   */
   notify(namespace: string, notification: CacheNotification): Cancel {
     if (typeof namespace !== 'string' || namespace === '')
       throw new CacheInputError('notify needs a namespace, as in users')

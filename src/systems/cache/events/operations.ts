@@ -1,6 +1,7 @@
 /**
- * Which operations become events: those that programs and clients ask of this node, whichever nodes take part. So there is one event for each, also where
- * all nodes notify. Operations that only read are none.
+ * Which operations become events: those that programs and clients ask of this node, whichever nodes
+ * take part. So there is one event for each, also where all nodes notify. Operations that only read
+ * are none.
  */
 import { type Env, isThenable } from '../../../base/index.ts'
 import {

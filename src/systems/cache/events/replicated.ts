@@ -1,6 +1,7 @@
 /**
- * What programs with a location manager (of the Python implementation) publish for the caches of another cluster: an entry to hold there, or one that is out
- * of date. A pinned or migrated entry is one like all others here: it stays as long as it is worth its place.
+ * What programs with a location manager (of the Python implementation) publish for the caches of
+ * another cluster: an entry to hold there, or one that is out of date. A pinned or migrated entry
+ * is one like all others here: it stays as long as it is worth its place.
  */
 import { keptValue, type Message, RawJson, sliceAt } from '../../../wire/index.ts'
 import type { Copy } from '../copies/copy.ts'
@@ -16,7 +17,11 @@ interface ReplicatedEntry {
   readonly metadata?: { readonly ttl_seconds?: unknown } | null
 }
 
-/** Without a value: the entry is out of date. @param writer who sent it. @throws CacheInputError */
+/**
+ * Without a value: the entry is out of date.
+ * @param writer who sent it.
+ * @throws CacheInputError
+ */
 export function readReplicated(
   payload: Readonly<Record<string, unknown>>,
   { text, timestamp }: Message,

@@ -1,7 +1,8 @@
 /**
- * Messages that other clusters publish about caches. What they invalidate is removed here too, and what they replicate to this cluster is stored, on each
- * node that gets the message. Their coordination (warming, migration, checks) is only logged: entries come when they are read, and nodes compare them by
- * themselves.
+ * Messages that other clusters publish about caches. What they invalidate is removed here too, and
+ * what they replicate to this cluster is stored, on each node that gets the message. Their
+ * coordination (warming, migration, checks) is only logged: entries come when they are read, and
+ * nodes compare them by themselves.
  */
 import { type Env, type LogScope, printable } from '../../../base/index.ts'
 import { logOncePer, type OncePer } from '../../../telemetry/index.ts'

@@ -1,8 +1,9 @@
 /**
- * Finds what this node missed, and what others did: now and then, and whenever a node appears, it compares recent changes with one.
+ * Finds what this node missed, and what others did: now and then, and whenever a node appears, it
+ * compares recent changes with one.
  *
- * Between nodes of this implementation one hash for all changes travels first, and then only what differs (change-tree.ts). A node of the Python implementation sends a
- * digest of all it holds.
+ * Between nodes of this implementation one hash for all changes travels first, and then only what
+ * differs (change-tree.ts). A node of the Python implementation sends a digest of all it holds.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type {
@@ -29,9 +30,15 @@ export interface ComparingDeps {
   readonly network: Pick<CacheNetwork<CacheDigestRequest | CacheDigestResponse>, 'peers' | 'send'>
   /** Takes in a change. True: it was news. */
   applyChange(change: CacheChange): boolean
-  /** Sends a change to a node that lacks it. @param copy for one that has an older value */
+  /**
+   * Sends a change to a node that lacks it.
+   * @param copy for one that has an older value
+   */
   sendChange(nodeId: string, change: CacheChange, copy?: Copy): void
-  /** This node was out of touch with most others for longer than deletions are known. @param before Unix seconds: what is older may be out of date */
+  /**
+   * This node was out of touch with most others for longer than deletions are known.
+   * @param before Unix seconds: what is older may be out of date
+   */
   returned(before: number): void
 }
 
@@ -41,11 +48,16 @@ interface Question extends Partial<PartsQuestion> {
   readonly range: Pick<CacheChangeSums, 'from_slot' | 'to_slot'>
 }
 
-/** A node may be away for this part of the time that changes are known; the rest is for finding them. */
+/**
+ * A node may be away for this part of the time that changes are known; the rest is for finding
+ * them.
+ */
 const AWAY_SHARE = 2 / 3
 const LOOK_MS = 2_000
 const COMPARED_EVERY_MS = 60_000
-/** Of several nodes that appear at once, only some are compared with: all of a part know the same. */
+/**
+ * Of several nodes that appear at once, only some are compared with: all of a part know the same.
+ */
 const COMPARED_AT_ONCE = 3
 const COMPARED_AFTER_MS = 500
 /** A new process compares by itself. */
@@ -180,7 +192,10 @@ export class AntiEntropy {
     return true
   }
 
-  /** What a node answers that knows our kind of changes. Undefined: the question is for a digest of everything. */
+  /**
+   * What a node answers that knows our kind of changes. Undefined: the question is for a digest of
+   * everything.
+   */
   #answerOf(request: CacheDigestRequest): Pick<CacheDigestResponse, 'recent' | 'sums'> | undefined {
     const { parts, recent, root } = request
     if (parts !== undefined) return { recent: this.#deps.changes.differencesInParts(parts) }
@@ -191,7 +206,10 @@ export class AntiEntropy {
       : { sums: mine }
   }
 
-  /** All that a node of the Python implementation holds. What is missing here is fetched when it is needed. */
+  /**
+   * All that a node of the Python implementation holds. What is missing here is fetched when it is
+   * needed.
+   */
   #compareAll(from: string, { entries }: CacheDigest): void {
     for (const { key, timestamp } of Object.values(entries)) {
       const text = keyText(key)

@@ -1,6 +1,6 @@
 /**
- * Recent changes as a tree: one hash for all of them, below it a sum for each slot of time, and below that sums for parts of a slot. Nodes that compare
- * go down only where they differ.
+ * Recent changes as a tree: one hash for all of them, below it a sum for each slot of time, and
+ * below that sums for parts of a slot. Nodes that compare go down only where they differ.
  */
 import { MerkleTree } from '../../../base/index.ts'
 import type { CacheChangeParts, CacheChangeRoot, CacheChangeSums } from '../../../wire/index.ts'

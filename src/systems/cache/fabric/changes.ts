@@ -1,12 +1,14 @@
 /**
  * What changed of late, at any node: which entries, when, by whom, but no values.
  *
- * Nodes compare it to find out what they missed. It is divided into slots by the time of writing, and each slot has a sum over its changes, so that
- * nodes with equal sums need not list anything. What is older than {@link HELD_SECONDS} is not compared any more: a node that was away for longer
- * drops what it had (presence.ts). So the cost depends on how much is written, not on how much is held.
+ * Nodes compare it to find out what they missed. It is divided into slots by the time of writing,
+ * and each slot has a sum over its changes, so that nodes with equal sums need not list anything.
+ * What is older than {@link HELD_SECONDS} is not compared any more: a node that was away for longer
+ * drops what it had (presence.ts). So the cost depends on how much is written, not on how much is
+ * held.
  *
- * Each write is noted and kept for half an hour, so changes lie outside of the heap: as objects they would keep the garbage collector busy, and
- * everybody else waiting.
+ * Each write is noted and kept for half an hour, so changes lie outside of the heap: as objects
+ * they would keep the garbage collector busy, and everybody else waiting.
  */
 import { type Clock, hash64, hex64 } from '../../../base/index.ts'
 import {
@@ -34,7 +36,9 @@ const CHANGES_MAX = 50_000
 const CHARACTERS_MAX = 32 * 2 ** 20
 /** Each is compared with what comes in. */
 const PATTERNS_MAX = 1_000
-/** With each new change so many old ones are forgotten. All at once would hold up everything else. */
+/**
+ * With each new change so many old ones are forgotten. All at once would hold up everything else.
+ */
 const FORGOTTEN_AT_ONCE = 4
 /** Whenever nodes compare, in a few milliseconds. */
 const FORGOTTEN_A_MINUTE = 5_000
@@ -56,7 +60,10 @@ export class Changes {
   readonly #patterns = new Map<string, CacheChange>()
   /** The changes of each slot. */
   readonly #lists = new SlotLists(LISTS)
-  /** Of each list, which slot it is for, and the sum of its changes, independent of their order; undefined: nobody has asked since the latest one. */
+  /**
+   * Of each list, which slot it is for, and the sum of its changes, independent of their order;
+   * undefined: nobody has asked since the latest one.
+   */
   readonly #numbers = new Float64Array(LISTS).fill(Number.NaN)
   readonly #sums = new Array<string | undefined>(LISTS).fill(undefined)
   #characters = 0
@@ -68,7 +75,10 @@ export class Changes {
   #last = Number.NEGATIVE_INFINITY
   /** Slots before it are not complete, for want of room. */
   #lowest = Number.NEGATIVE_INFINITY
-  /** The slot of most changes, since it was the present one a moment ago; and the oldest one that was compared then. */
+  /**
+   * The slot of most changes, since it was the present one a moment ago; and the oldest one that
+   * was compared then.
+   */
   #usual = Number.NaN
   #usualOldest = Number.NEGATIVE_INFINITY
 
@@ -164,7 +174,10 @@ export class Changes {
     return undefined
   }
 
-  /** When an entry last changed, by itself, or with others at a time that is still to come here. Unix seconds */
+  /**
+   * When an entry last changed, by itself, or with others at a time that is still to come here.
+   * Unix seconds
+   */
   changedAt(key: CacheKey): number | undefined {
     this.#forgetAhead()
     const at = this.#changedByItselfAt(key)
@@ -179,7 +192,11 @@ export class Changes {
     return this.#withInvalidations(key, this.#changedByItselfAt(key)) ?? 0
   }
 
-  /** What another node needs to compare. @param toSlot default: the newest. @param fromSlot default: the oldest that is compared */
+  /**
+   * What another node needs to compare.
+   * @param toSlot default: the newest.
+   * @param fromSlot default: the oldest that is compared
+   */
   sums(toSlot?: number, fromSlot = 0): CacheChangeSums {
     const from_slot = Math.max(this.#oldestCompared(), fromSlot)
     const newest = this.#present() + SLOTS
@@ -207,7 +224,10 @@ export class Changes {
     return { from_slot, slots: differing, changes }
   }
 
-  /** Sums of a slot in as many parts as make a question and its answer short together. Empty: it has few changes. */
+  /**
+   * Sums of a slot in as many parts as make a question and its answer short together. Empty: it has
+   * few changes.
+   */
   parts(number: number): readonly string[] {
     const list = this.#listOf(number)
     let size = 0
@@ -283,7 +303,10 @@ export class Changes {
     return true
   }
 
-  /** {@link NONE}: nothing is known, or only from a time that nobody compares: who missed what came after it would believe it for ever. */
+  /**
+   * {@link NONE}: nothing is known, or only from a time that nobody compares: who missed what came
+   * after it would believe it for ever.
+   */
   #find(text: string): number {
     const change = this.#table.slotOf(text)
     return change !== NONE &&
@@ -323,8 +346,8 @@ export class Changes {
   }
 
   /**
-   * The clock was set back: what was noted while it was far ahead is forgotten. It would win over all that happens from now on. AntiEntropy brings back
-   * what others know.
+   * The clock was set back: what was noted while it was far ahead is forgotten. It would win over
+   * all that happens from now on. AntiEntropy brings back what others know.
    */
   #forgetAhead(): void {
     const newest = this.#present() + SLOTS

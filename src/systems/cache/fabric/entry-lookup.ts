@@ -1,6 +1,6 @@
 /**
- * Questions to other nodes for an entry that is not here. The few nodes that most likely have it are asked at the same time, and the others only if
- * none of them has it.
+ * Questions to other nodes for an entry that is not here. The few nodes that most likely have it
+ * are asked at the same time, and the others only if none of them has it.
  */
 import type { Clock, Env } from '../../../base/index.ts'
 import type { CacheKey } from '../../../wire/index.ts'
@@ -45,7 +45,10 @@ export class EntryLookup {
     this.#deps = deps
   }
 
-  /** @param peers the likeliest first. @returns the newest of their copies */
+  /**
+   * @param peers the likeliest first.
+   * @returns the newest of their copies
+   */
   async find(
     key: CacheKey,
     peers: readonly CachePeer[],
@@ -78,7 +81,10 @@ export class EntryLookup {
     question?.receive(copy)
   }
 
-  /** A link was made or lost. Without one a node may be gone, so nobody waits for its answers until that is known. */
+  /**
+   * A link was made or lost. Without one a node may be gone, so nobody waits for its answers until
+   * that is known.
+   */
   linked(nodeId: string, isUp: boolean): void {
     this.#lostMs.delete(nodeId)
     if (isUp) return
@@ -97,7 +103,10 @@ export class EntryLookup {
     return this.#deps.env.clock.monotonic() - lostMs < DOUBTED_MS
   }
 
-  /** @param isEnough ends the round early; @param graceMs how long to wait on after the first copy */
+  /**
+   * @param isEnough ends the round early
+   * @param graceMs how long to wait on after the first copy
+   */
   #round(
     key: CacheKey,
     peers: readonly CachePeer[],

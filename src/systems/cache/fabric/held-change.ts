@@ -1,4 +1,7 @@
-/** A change as it lies in memory: its time, the text of its key, and one object for all of the same namespace by the same node. */
+/**
+ * A change as it lies in memory: its time, the text of its key, and one object for all of the same
+ * namespace by the same node.
+ */
 import { copiedText } from '../../../base/index.ts'
 import type { CacheChange, CacheKey } from '../../../wire/index.ts'
 import { copiedKey, identifierIn } from '../copies/packed-copy.ts'

@@ -1,4 +1,7 @@
-/** Copies and changes as they travel: operations that others repeat, entries that others asked for, digests of all a node holds. */
+/**
+ * Copies and changes as they travel: operations that others repeat, entries that others asked for,
+ * digests of all a node holds.
+ */
 import { type Clock, copiedText, emptyClock, maxTimestamp } from '../../../base/index.ts'
 import {
   type CacheChange,
@@ -24,7 +27,10 @@ export function changeOf({ key, value, writer, writtenAt }: Copy): CacheChange {
   }
 }
 
-/** The copy with its value. This node sends it to everybody itself, so nobody has to pass it on, and it needs no hash. */
+/**
+ * The copy with its value. This node sends it to everybody itself, so nobody has to pass it on, and
+ * it needs no hash.
+ */
 export function putOperation(copy: Copy, id: string, now: Clock): CacheOperation {
   const { clock, key, metadata, value = NO_VALUE, writer, writtenAt } = copy
   return {
@@ -127,12 +133,17 @@ export function copyOfEntry(entry: CacheEntry, holder: string, now: Clock): Copy
   return receivedCopy(entry, entry.creation_time, entry.source_node ?? holder, now)
 }
 
-/** Nodes of the Python implementation hash a value as they print it, others leave the hash empty. */
+/**
+ * Nodes of the Python implementation hash a value as they print it, others leave the hash empty.
+ */
 export function hasHash({ text }: RawJson, hash: string): boolean {
   return hash === '' || hash === valueHash(text)
 }
 
-/** Of values only. Its hashes are empty: what it costs to make them for all entries would hold up the node. */
+/**
+ * Of values only. Its hashes are empty: what it costs to make them for all entries would hold up
+ * the node.
+ */
 export function digestOf(copies: Iterable<Copy>, holder: string, now: number): CacheDigest {
   const entries: CacheDigest['entries'][string][] = []
   let bytes = 0

@@ -1,6 +1,7 @@
 /**
- * Operations on their way to other nodes. Those for one node leave together, a moment after the first. Of one entry only the latest waits, so
- * they arrive in order, and a node that reads slowly costs a bounded amount of memory. What is left out, it finds by comparing changes.
+ * Operations on their way to other nodes. Those for one node leave together, a moment after the
+ * first. Of one entry only the latest waits, so they arrive in order, and a node that reads slowly
+ * costs a bounded amount of memory. What is left out, it finds by comparing changes.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 

@@ -20,7 +20,10 @@ export interface CachePeer {
 export interface CacheNetwork<Payload> {
   /** Nodes with a cache that can be reached now. */
   peers(): readonly CachePeer[]
-  /** False: it did not leave. @param id of the message */
+  /**
+   * False: it did not leave.
+   * @param id of the message
+   */
   send(nodeId: string, id: string, payload: Payload): boolean
   /** Whether a node has a lot to read already. */
   isBusy(nodeId: string): boolean
@@ -85,7 +88,10 @@ export function createCachePeers(deps: CachePeersDeps): () => readonly CachePeer
   }
 }
 
-/** By which others find this node. @param since Unix seconds of the start of its process */
+/**
+ * By which others find this node.
+ * @param since Unix seconds of the start of its process
+ */
 export function cacheRoleOffer(
   since: number,
   sharesWithClusters: boolean,

@@ -1,8 +1,9 @@
 /**
  * Who was away, and for how long.
  *
- * Nodes know of deletions for a limited time only. When parts of a fabric meet again after a longer one, the smaller part may hold entries that were
- * deleted meanwhile, and the larger part does not know it any more. So the nodes of the smaller part drop what is old. Both parts come to the same
+ * Nodes know of deletions for a limited time only. When parts of a fabric meet again after a longer
+ * one, the smaller part may hold entries that were deleted meanwhile, and the larger part does not
+ * know it any more. So the nodes of the smaller part drop what is old. Both parts come to the same
  * result by themselves: each counts who came back and who stayed.
  */
 import type { Clock } from '../../../base/index.ts'
@@ -38,7 +39,10 @@ export function createPresence({ clock, downMs, nodeId, peers, ...deps }: Presen
     return clock.monotonic() - (seenMs.get(id) ?? startedMs - downMs)
   }
 
-  /** Who has not been there for long can not have missed anything, nor know anything that others missed. */
+  /**
+   * Who has not been there for long can not have missed anything, nor know anything that others
+   * missed.
+   */
   function isOld({ since }: Pick<CachePeer, 'since'>): boolean {
     return since !== undefined && clock.wall() - since > awayMs() / 1000
   }
@@ -56,7 +60,8 @@ export function createPresence({ clock, downMs, nodeId, peers, ...deps }: Presen
   return {
     /**
      * To be called every few seconds.
-     * @returns peers that could not be reached before, and whether this node is of the part that was away
+     * @returns peers that could not be reached before, and whether this node is of the part that
+     *   was away
      */
     look(): { readonly appeared: readonly CachePeer[]; readonly wasAway: boolean } {
       const nowMs = clock.monotonic()

@@ -1,4 +1,7 @@
-/** Nodes of the Python implementation take single operations and whole digests, and leave it to others to pass operations on. */
+/**
+ * Nodes of the Python implementation take single operations and whole digests, and leave it to
+ * others to pass operations on.
+ */
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../../base/index.ts'
 import { type CacheKey, RawJson } from '../../../wire/index.ts'

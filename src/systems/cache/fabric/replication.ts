@@ -1,8 +1,10 @@
 /**
- * The copies of other nodes: changes go out and come in, missing entries are asked for, and missed changes are found by comparing.
+ * The copies of other nodes: changes go out and come in, missing entries are asked for, and missed
+ * changes are found by comparing.
  *
- * A value goes to a few nodes. All others get the change without it: they drop what they have, and ask for the entry when they need it. A change
- * names the time of writing and the writer, so the same ones win everywhere, in whatever order they arrive.
+ * A value goes to a few nodes. All others get the change without it: they drop what they have, and
+ * ask for the entry when they need it. A change names the time of writing and the writer, so the
+ * same ones win everywhere, in whatever order they arrive.
  */
 import { type Env, isThenable, type LogScope, RecentSet } from '../../../base/index.ts'
 import { logOncePer, type OncePer } from '../../../telemetry/index.ts'
@@ -211,12 +213,18 @@ export class Replication implements OtherCopies {
     return this.#changes.changedAt(key)
   }
 
-  /** When an entry last changed or was invalidated, as far as this node heard: what was read before is out of date. Unix seconds; 0: never */
+  /**
+   * When an entry last changed or was invalidated, as far as this node heard: what was read before
+   * is out of date. Unix seconds; 0: never
+   */
   outdatedAt(key: CacheKey): number {
     return this.#changes.outdatedAt(key)
   }
 
-  /** Whether an entry changed or was invalidated after a copy of it was written, as far as this node heard. */
+  /**
+   * Whether an entry changed or was invalidated after a copy of it was written, as far as this node
+   * heard.
+   */
   isOutdated(copy: Pick<Copy, 'key' | 'writer' | 'writtenAt'>): boolean {
     return this.#outdating(copy) !== undefined
   }
@@ -293,12 +301,17 @@ export class Replication implements OtherCopies {
     }
   }
 
-  /** The latest change of an entry by itself that this node heard of. @param text of its key */
+  /**
+   * The latest change of an entry by itself that this node heard of.
+   * @param text of its key
+   */
   latestChange(text: string): CacheChange | undefined {
     return this.#changes.latest(text)
   }
 
-  /** Takes note of a change that another node told of: what is held of the entry may be out of date. */
+  /**
+   * Takes note of a change that another node told of: what is held of the entry may be out of date.
+   */
   learn(change: CacheChange): void {
     this.#applyChange(change)
   }
@@ -325,8 +338,9 @@ export class Replication implements OtherCopies {
     return {
       operations: { sent, received, applied, rejected },
       /**
-       * Operations that were here before (`duplicate`), or older than what this node knows (`outdated`). Those that are `unsent` did not reach their node,
-       * which has to find them by comparing.
+       * Operations that were here before (`duplicate`), or older than what this node knows
+       * (`outdated`). Those that are `unsent` did not reach their node, which has to find them by
+       * comparing.
        */
       ...others,
       waiting: this.#outbox.waiting,
@@ -341,7 +355,8 @@ export class Replication implements OtherCopies {
 
   // --- out ---
   #deliver(target: string, parcels: readonly Outgoing[]): void {
-    // Nodes of the Python implementation take one at a time, and no null, which is the trace of a load that found nothing.
+    // Nodes of the Python implementation take one at a time, and no null, which is the trace of a
+    // load that found nothing.
     const takesMany =
       this.#deps.network.peers().find((peer) => peer.nodeId === target)?.listsChanges === true
     for (let at = 0; at < parcels.length; ) {
@@ -401,7 +416,10 @@ export class Replication implements OtherCopies {
     )
   }
 
-  /** What is held of an entry is out of date. @param isHeld as far as known; on disk it may be as well */
+  /**
+   * What is held of an entry is out of date.
+   * @param isHeld as far as known; on disk it may be as well
+   */
   #outdate(change: CacheChange, isHeld: boolean): void {
     if (!change.deleted && !isHeld && this.#deps.copies.statistics().storedEntries === 0) return
     const { key, source_node: writer, timestamp: writtenAt } = change
@@ -498,7 +516,10 @@ export class Replication implements OtherCopies {
     })
   }
 
-  /** Only nodes of the Python implementation leave that to others: some get the operation itself, all the rest that something changed. */
+  /**
+   * Only nodes of the Python implementation leave that to others: some get the operation itself,
+   * all the rest that something changed.
+   */
   #passOn(from: string, operation: CacheOperation): void {
     const others = this.#deps.network
       .peers()

@@ -1,4 +1,7 @@
-/** Which nodes get a copy of an entry, and which are asked for one first: those that are near, quick, reliable and have room, by its policy. */
+/**
+ * Which nodes get a copy of an entry, and which are asked for one first: those that are near,
+ * quick, reliable and have room, by its policy.
+ */
 import {
   type CacheMetadata,
   type CacheProfileEntry,
@@ -42,7 +45,10 @@ const UNKNOWN: CacheProfile = {
   reliability_score: 1,
 }
 
-/** The best `max`, in order. @param place of this node */
+/**
+ * The best `max`, in order.
+ * @param place of this node
+ */
 export function selectNodes<C extends Candidate>(
   candidates: readonly C[],
   {

@@ -1,8 +1,9 @@
 /**
  * Loads what the cache does not have: once, however many callers on however many nodes wait for it.
  *
- * The callers of one node wait for one load. The node asks the one that coordinates the key, and gets either what another node has loaded or the
- * lease to load it itself (leases.ts). If the coordinator is gone, it asks the next one. Each caller has a deadline of its own.
+ * The callers of one node wait for one load. The node asks the one that coordinates the key, and
+ * gets either what another node has loaded or the lease to load it itself (leases.ts). If the
+ * coordinator is gone, it asks the next one. Each caller has a deadline of its own.
  */
 import {
   DeadlineQueue,
@@ -38,7 +39,10 @@ export interface FetchOptions {
   readonly ttlSeconds?: number | undefined
   /** How long after that the old value is still returned, while a new one is loaded. Default: 0. */
   readonly staleSeconds?: number | undefined
-  /** How long it is remembered that there is no value: `load` returned undefined. Default: 10, at most `ttlSeconds`. */
+  /**
+   * How long it is remembered that there is no value: `load` returned undefined. Default: 10, at
+   * most `ttlSeconds`.
+   */
   readonly missSeconds?: number | undefined
   /** Longest wait for the value, ms. Default: 30000. */
   readonly timeoutMs?: number | undefined
@@ -63,13 +67,19 @@ const TIMEOUT_MS = 30_000
 /** As long as a timer can be. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 const LOADS_MAX = 100_000
-/** A change at another node may be heard of so much later. It wins over a value that was read before it. */
+/**
+ * A change at another node may be heard of so much later. It wins over a value that was read before
+ * it.
+ */
 const UNHEARD_SECONDS = 0.25
 /** After so many nodes that do not answer, a node loads without a lease. */
 const COORDINATORS_MAX = 5
 const FAILURE_LOG_MS = 60_000
 
-/** This node's copies, however long ago they came: their time to live says how long they may be used. */
+/**
+ * This node's copies, however long ago they came: their time to live says how long they may be
+ * used.
+ */
 const HERE: CacheOptions = {
   ...ORDINARY,
   consistency_level: 'weak',
@@ -110,7 +120,10 @@ interface Flight {
   readonly land: (outcome: Outcome) => void
   /** When the entry had last changed before the load began, Unix seconds. */
   changedAt: number
-  /** The entry was changed or invalidated after the load began: whoever comes later gets another load. */
+  /**
+   * The entry was changed or invalidated after the load began: whoever comes later gets another
+   * load.
+   */
   isOutdated: boolean
 }
 
@@ -167,7 +180,10 @@ export class Fetching {
     })
   }
 
-  /** Undefined: there is no such thing. @throws CacheInputError, CacheTimeoutError, CacheBusyError, and what `load` throws */
+  /**
+   * Undefined: there is no such thing.
+   * @throws CacheInputError, CacheTimeoutError, CacheBusyError, and what `load` throws
+   */
   async fetch(
     key: CacheKey,
     load: () => unknown,
@@ -188,7 +204,9 @@ export class Fetching {
     return loadedValue(outcome.copy)
   }
 
-  /** Entries were invalidated: what is being loaded for them may be out of date, and is not kept. */
+  /**
+   * Entries were invalidated: what is being loaded for them may be out of date, and is not kept.
+   */
   invalidated(matches: (key: CacheKey) => boolean): void {
     for (const flight of this.#flights.values()) if (matches(flight.key)) flight.isOutdated = true
   }
@@ -254,13 +272,19 @@ export class Fetching {
     return flight.isOutdated
   }
 
-  /** What a load follows that begins now. @param before a load that is still under way */
+  /**
+   * What a load follows that begins now.
+   * @param before a load that is still under way
+   */
   #latestChange(key: CacheKey, text: string, before: Flight | undefined): number {
     const at = Math.max(this.#changedAt(key, text), this.#deps.others()?.outdatedAt(key) ?? 0)
     return before?.isOutdated === true ? timeAfter(at, before.changedAt) : at
   }
 
-  /** The load of an entry that is under way here, or a new one. @throws CacheBusyError */
+  /**
+   * The load of an entry that is under way here, or a new one.
+   * @throws CacheBusyError
+   */
   #flightFor(key: CacheKey, text: string, order: Order): Flight {
     const nowMs = this.#clock.monotonic()
     const present = this.#flights.get(text)

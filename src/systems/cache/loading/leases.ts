@@ -1,10 +1,12 @@
 /**
- * Who loads an entry that is missing: one asker at a time has the lease of its key, and the others wait for what that one finds.
+ * Who loads an entry that is missing: one asker at a time has the lease of its key, and the others
+ * wait for what that one finds.
  *
- * The node that coordinates the key runs this. A lease ends with the outcome of the load, with the node that has it, or with its time. Then whoever
- * has waited longest gets the next one.
+ * The node that coordinates the key runs this. A lease ends with the outcome of the load, with the
+ * node that has it, or with its time. Then whoever has waited longest gets the next one.
  *
- * When the entry changes during a load, those who ask after that do not get its outcome. The next load begins at once, and serves all who wait.
+ * When the entry changes during a load, those who ask after that do not get its outcome. The next
+ * load begins at once, and serves all who wait.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { CacheKey } from '../../../wire/index.ts'
@@ -18,7 +20,10 @@ export interface LeaseQuestion {
   /** The node that asks. */
   readonly asker: string
   readonly freshness: Freshness
-  /** When the entry last changed, as far as the asker knows: a load that began before does not serve. Unix seconds */
+  /**
+   * When the entry last changed, as far as the asker knows: a load that began before does not
+   * serve. Unix seconds
+   */
   readonly changedAt: number
 }
 
@@ -68,7 +73,10 @@ export class Leases {
     this.#clock = deps.env.clock
   }
 
-  /** Answers when there is something to say, at the latest after {@link ANSWER_MS}. @throws Error when this node stops */
+  /**
+   * Answers when there is something to say, at the latest after {@link ANSWER_MS}.
+   * @throws Error when this node stops
+   */
   ask(question: LeaseQuestion, signal?: AbortSignal): Promise<LeaseAnswer> {
     if (this.#isClosed)
       return Promise.reject(new Error('this node stops, and coordinates nothing any more'))
@@ -98,7 +106,10 @@ export class Leases {
     })
   }
 
-  /** A load has ended. A value counts whoever it comes from, unless the entry has changed since, and an error only from the one that has the lease. */
+  /**
+   * A load has ended. A value counts whoever it comes from, unless the entry has changed since, and
+   * an error only from the one that has the lease.
+   */
   end(text: string, id: string, outcome: Outcome): void {
     const lease = this.#leases.get(text)
     if (lease === undefined) return

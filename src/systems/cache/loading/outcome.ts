@@ -14,7 +14,10 @@ import { copyOfOperation, putOperation } from '../fabric/operations.ts'
 export type Outcome =
   | {
       readonly copy: Copy
-      /** False: it is for those who wait only, because the entry was changed or removed while it was loaded, or has no room. */
+      /**
+       * False: it is for those who wait only, because the entry was changed or removed while it was
+       * loaded, or has no room.
+       */
       readonly isKept: boolean
     }
   | { readonly error: unknown }
@@ -47,7 +50,10 @@ export function answerText(answer: LeaseAnswer, clock: Clock): string {
   return 'outcome' in answer ? outcomeText(answer.outcome, clock) : encodeJson(answer)
 }
 
-/** Undefined: it is no answer. @param by the node it comes from */
+/**
+ * Undefined: it is no answer.
+ * @param by the node it comes from
+ */
 export function readAnswer(text: string, by: string, clock: Clock): LeaseAnswer | undefined {
   const given = objectIn(text)
   if (given === undefined) return undefined

@@ -1,4 +1,6 @@
-/** What the dashboard lists of each cache. It imports nothing: the page in the browser has it too. */
+/**
+ * What the dashboard lists of each cache. It imports nothing: the page in the browser has it too.
+ */
 
 /** Rates are those of the last minute. */
 export const CACHE_COLUMNS = {

@@ -1,4 +1,7 @@
-/** The doctor's rules for caches: they help less than before, lose entries unread, serve one key only, or hold different values for one. */
+/**
+ * The doctor's rules for caches: they help less than before, lose entries unread, serve one key
+ * only, or hold different values for one.
+ */
 import { doctorOf, type Examination, factsOf, rule, subjects } from '../../../telemetry/index.ts'
 import { commands } from './commands.ts'
 
@@ -31,7 +34,9 @@ export interface CacheNodeFacts {
 
 /** Fewer reads within five minutes say little. */
 const READS_MIN = 1_000
-/** The share of hits that a cache must have had for its fall to matter, and what is left of it then. */
+/**
+ * The share of hits that a cache must have had for its fall to matter, and what is left of it then.
+ */
 const HIT_SHARE_MIN = 0.5
 const FALLEN_TO = 0.75
 const EVICTED_MIN = 1_000

@@ -1,6 +1,7 @@
 /**
- * What a cache does, for the unified monitor. An operation is a read or a change. Most are counted when somebody looks, so that they cost nothing; only
- * a few reads are measured. A miss is no error: errors are loads that failed.
+ * What a cache does, for the unified monitor. An operation is a read or a change. Most are counted
+ * when somebody looks, so that they cost nothing; only a few reads are measured. A miss is no
+ * error: errors are loads that failed.
  */
 import type { Clock } from '../../../base/index.ts'
 import { createSystemMeter } from '../../../telemetry/index.ts'

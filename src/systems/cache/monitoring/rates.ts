@@ -1,4 +1,7 @@
-/** How much the cache of a node helps, as the dashboard lists it: counted every few seconds, so that there are rates. */
+/**
+ * How much the cache of a node helps, as the dashboard lists it: counted every few seconds, so that
+ * there are rates.
+ */
 import { type Cancel, type Env, threeDigits } from '../../../base/index.ts'
 import { createCountRates } from '../../../telemetry/index.ts'
 import type { CacheNumbers } from './columns.ts'

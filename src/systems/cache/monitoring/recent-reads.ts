@@ -1,5 +1,6 @@
 /**
- * How a cache has done of late: a few of its reads are measured, and its counts are noted every ten seconds. The doctor judges what follows from that.
+ * How a cache has done of late: a few of its reads are measured, and its counts are noted every ten
+ * seconds. The doctor judges what follows from that.
  */
 import { type Cancel, copiedText, type Env, type LogScope } from '../../../base/index.ts'
 import type { CacheLevel } from '../../../wire/index.ts'

@@ -1,4 +1,7 @@
-/** What a node shows of its cache: numbers, facts for the doctor, its part of STATUS, and explanations. */
+/**
+ * What a node shows of its cache: numbers, facts for the doctor, its part of STATUS, and
+ * explanations.
+ */
 import type { FabricHost, SystemHost } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import type { Notifications } from '../events/notifications.ts'

@@ -1,6 +1,7 @@
 /**
- * Frames of clients. Most requests read or write one value and want nothing else. A client sends those of one turn together, and what is in memory is
- * answered together: without a promise, and with little more than the values.
+ * Frames of clients. Most requests read or write one value and want nothing else. A client sends
+ * those of one turn together, and what is in memory is answered together: without a promise, and
+ * with little more than the values.
  */
 import { describeThrown, type Env, isThenable } from '../../../base/index.ts'
 import {
@@ -60,7 +61,10 @@ export function clientFrames(deps: ClientFramesDeps): NonNullable<System['roles'
       )
   }
 
-  /** A text reads the entry of that key; a list of key, value and perhaps time to live writes one. What takes longer is answered later, one by one. */
+  /**
+   * A text reads the entry of that key; a list of key, value and perhaps time to live writes one.
+   * What takes longer is answered later, one by one.
+   */
   function many({ requests: wanted, u }: Frame, client: ClientFrame): void {
     if (typeof u !== 'string') throw new FrameError('u', 'must be a string')
     if (!Array.isArray(wanted)) throw new FrameError('requests', 'must be an array')

@@ -5,7 +5,8 @@ import { CacheInputError } from '../errors.ts'
 type Test = (value: unknown) => boolean
 
 /**
- * Returns whether all parts of a condition hold for a subject. What a subject does not have reads as null.
+ * Returns whether all parts of a condition hold for a subject. What a subject does not have reads
+ * as null.
  * @param subjects what they are, for messages
  * @param members what a path can begin with; it can lead into any of them
  * @throws CacheInputError

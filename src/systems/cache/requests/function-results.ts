@@ -1,6 +1,7 @@
 /**
- * Results of functions, kept for every caller. The arguments are bound before: however a caller passes them, equal ones give the same key. The
- * function's own authorisation and the hooks of the node have run, too.
+ * Results of functions, kept for every caller. The arguments are bound before: however a caller
+ * passes them, equal ones give the same key. The function's own authorisation and the hooks of the
+ * node have run, too.
  */
 import { type OptionRules, optionProblem, optionRules } from '../../../base/index.ts'
 import {
@@ -79,7 +80,10 @@ function presence(arg: unknown): readonly unknown[] {
   return arg === undefined ? [] : [arg]
 }
 
-/** The call as its function sees it. Others may wait for the result too, so it does not end with the first caller. */
+/**
+ * The call as its function sees it. Others may wait for the result too, so it does not end with the
+ * first caller.
+ */
 function lasting(call: Call): Call {
   const { caller, command, deadlineMs, fun, requestId, version } = call
   return {

@@ -1,4 +1,7 @@
-/** Requests of clients in the words of the protocol: an operation comes in, a status and an entry go out. */
+/**
+ * Requests of clients in the words of the protocol: an operation comes in, a status and an entry go
+ * out.
+ */
 import { describeThrown, type Env, type LogScope } from '../../../base/index.ts'
 import {
   CACHE_PROTOCOL_VERSION,
@@ -32,7 +35,10 @@ export interface CacheRequestsDeps {
   readonly levels: Levels
   /** Runs a strong request where its key is decided about. Default: here. */
   readonly atHome?: CacheRequests['answer']
-  /** Runs an operation that depends on what the entry holds at the one node that does such for its key. Default: here. */
+  /**
+   * Runs an operation that depends on what the entry holds at the one node that does such for its
+   * key. Default: here.
+   */
   readonly decide?: CacheRequests['answer']
 }
 

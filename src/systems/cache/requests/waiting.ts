@@ -1,8 +1,8 @@
 /**
  * `cache_wait`: answers when an entry has a value, or a later one than the caller knows.
  *
- * While somebody waits, the node looks a few times a second whether the entry has changed. That costs a look-up in memory, and reads and writes cost
- * nothing more.
+ * While somebody waits, the node looks a few times a second whether the entry has changed. That
+ * costs a look-up in memory, and reads and writes cost nothing more.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'

@@ -1,8 +1,10 @@
 /**
  * The entries that this node decides about, for strong operations.
  *
- * They lie in copies of their own, which only strong operations of this run have written. What else the node holds may have come from others, and be
- * older than what was decided before a restart. Each change goes to the other copies as well, here and elsewhere, so that everybody else sees it too.
+ * They lie in copies of their own, which only strong operations of this run have written. What else
+ * the node holds may have come from others, and be older than what was decided before a restart.
+ * Each change goes to the other copies as well, here and elsewhere, so that everybody else sees it
+ * too.
  */
 import type { Clock, Env } from '../../../base/index.ts'
 import { CACHE_LEVELS, type CacheOptions } from '../../../wire/index.ts'
@@ -48,8 +50,9 @@ export function createHomeLevels(deps: HomeLevelsDeps): Levels {
 }
 
 /**
- * The other copies of a home. An operation that is not strong may change an entry that was decided about. Then what was decided is no longer the latest,
- * and the latest was not decided: strong operations find nothing.
+ * The other copies of a home. An operation that is not strong may change an entry that was decided
+ * about. Then what was decided is no longer the latest, and the latest was not decided: strong
+ * operations find nothing.
  */
 export function besideDecided(copies: Copies, decided: Copies, clock: Clock): Copies {
   return {
@@ -81,7 +84,10 @@ export function besideDecided(copies: Copies, decided: Copies, clock: Clock): Co
   }
 }
 
-/** Of a request at the node that decides: what was decided comes first, and every node is to learn of the change. */
+/**
+ * Of a request at the node that decides: what was decided comes first, and every node is to learn
+ * of the change.
+ */
 export function optionsAtHome(options: CacheOptions): CacheOptions {
   return { ...options, prefer_local: true, cache_levels: CACHE_LEVELS }
 }

@@ -1,9 +1,11 @@
 /**
- * Strong operations. Each key has one home among the nodes that the setting `cache_members` lists, the same for all. Operations run there one after
- * another, or they fail: nobody else decides, whoever can be reached.
+ * Strong operations. Each key has one home among the nodes that the setting `cache_members` lists,
+ * the same for all. Operations run there one after another, or they fail: nobody else decides,
+ * whoever can be reached.
  *
- * The home keeps what it decided about apart from its other copies, which may come from anywhere and be old. So after its restart a strong read
- * finds nothing rather than an older value (owned-entries.ts).
+ * The home keeps what it decided about apart from its other copies, which may come from anywhere
+ * and be old. So after its restart a strong read finds nothing rather than an older value
+ * (owned-entries.ts).
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -42,7 +44,8 @@ export function createHomes({ ask, env, members: given, nodeId, perform }: Homes
   return {
     /**
      * Runs a strong request at the home of its key, here or there.
-     * @throws CacheHomeError (by way of the promise): there is no home, or it did not answer; then the operation may have been done
+     * @throws CacheHomeError (by way of the promise): there is no home, or it did not answer; then
+     *   the operation may have been done
      */
     async run(request: CacheRequest): Promise<CacheResponse> {
       if (members.length === 0) {
@@ -67,7 +70,10 @@ export function createHomes({ ask, env, members: given, nodeId, perform }: Homes
       return readFrame(cacheResponse, JSON.parse(answer), answer, clock.wall())
     },
 
-    /** What another node sent: the text of a request, and its members. @returns the text of the response, or why this node refuses */
+    /**
+     * What another node sent: the text of a request, and its members.
+     * @returns the text of the response, or why this node refuses
+     */
     async serve(text: string, theirs: readonly string[]): Promise<string> {
       const problem = differentMembers(nodeId(), members, theirs)
       if (problem !== undefined) return problem
@@ -89,7 +95,10 @@ export function comparableMembers(given: readonly string[]): readonly string[] {
   return [...new Set(given.map(comparableNodeUrl))].sort()
 }
 
-/** Why two nodes can not decide together; undefined: they can. @param theirs of the node that asks */
+/**
+ * Why two nodes can not decide together; undefined: they can.
+ * @param theirs of the node that asks
+ */
 export function differentMembers(
   nodeId: string,
   members: readonly string[],
@@ -102,7 +111,10 @@ export function differentMembers(
 
 export const HOME_FUNCTION = 'cache_at_home'
 
-/** How other nodes reach the homes of this one. @param isNode whether a connection is that of another node */
+/**
+ * How other nodes reach the homes of this one.
+ * @param isNode whether a connection is that of another node
+ */
 export function homeFunction(
   homes: Pick<Homes, 'serve'>,
   isNode: (connectionId: string) => boolean,

@@ -1,6 +1,7 @@
 /**
- * Which of several nodes a key belongs to: the one with the highest weight for it (rendezvous hashing). All who know the same nodes choose the same
- * one, and when a node comes or goes only its own keys move.
+ * Which of several nodes a key belongs to: the one with the highest weight for it (rendezvous
+ * hashing). All who know the same nodes choose the same one, and when a node comes or goes only its
+ * own keys move.
  */
 import { hash64, mixed32 } from '../../../base/index.ts'
 import type { FabricHost } from '../../contract/index.ts'
@@ -18,7 +19,10 @@ export function rendezvous(key: string, nodes: Iterable<string>): string | undef
   return best
 }
 
-/** This node, and the others of its cluster that have a function and can be reached. @param fabric undefined before the start */
+/**
+ * This node, and the others of its cluster that have a function and can be reached.
+ * @param fabric undefined before the start
+ */
 export function nodesWith(
   fun: string,
   self: string,

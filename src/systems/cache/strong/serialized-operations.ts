@@ -1,9 +1,11 @@
 /**
- * Atomic operations, and those on counters, sets and the like. For each key one node does them, one after another, whichever node a client asks. So
- * `putIfAbsent` has one winner, and no addition is lost.
+ * Atomic operations, and those on counters, sets and the like. For each key one node does them, one
+ * after another, whichever node a client asks. So `putIfAbsent` has one winner, and no addition is
+ * lost.
  *
- * With the setting `cache_members` that node is always the same, and while it can not be reached the operations fail. Without the setting it is one of
- * the nodes that can be reached: parts of a cluster that are cut off from each other decide for themselves.
+ * With the setting `cache_members` that node is always the same, and while it can not be reached
+ * the operations fail. Without the setting it is one of the nodes that can be reached: parts of a
+ * cluster that are cut off from each other decide for themselves.
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { type Caller, forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -72,7 +74,8 @@ export class SerializedOperations {
 
   /**
    * Does an operation at the node that decides about its key, here or there.
-   * @throws CacheHomeError (by way of the promise): that node did not answer; then the operation may have been done
+   * @throws CacheHomeError (by way of the promise): that node did not answer; then the operation
+   *   may have been done
    */
   async run(request: CacheRequest): Promise<CacheResponse> {
     const text = keyText(cacheKeyOf(request.key))
@@ -81,7 +84,10 @@ export class SerializedOperations {
       : this.#runAtAny(request, text, false)
   }
 
-  /** The node that decides about a key. @param tried nodes that a request could not be sent to */
+  /**
+   * The node that decides about a key.
+   * @param tried nodes that a request could not be sent to
+   */
   #deciderOf(text: string, tried: ReadonlySet<string>): string {
     const { clusterId, fabric, nodeId } = this.#deps
     const nodes = nodesWith(DECIDE_FUNCTION, nodeId(), clusterId, fabric())
@@ -182,7 +188,10 @@ export class SerializedOperations {
     }
   }
 
-  /** @returns the latest change of the entry, if one is known, and the response in the next line; or in one line why this node refuses */
+  /**
+   * @returns the latest change of the entry, if one is known, and the response in the next line; or
+   *   in one line why this node refuses
+   */
   async #serve(
     requestText: string,
     theirs: readonly string[],

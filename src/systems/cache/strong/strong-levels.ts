@@ -1,4 +1,7 @@
-/** The levels for programs in the node's process: strong operations go to the home of their key, all others stay as they are. */
+/**
+ * The levels for programs in the node's process: strong operations go to the home of their key, all
+ * others stay as they are.
+ */
 import type { Env } from '../../../base/index.ts'
 import {
   CACHE_PROTOCOL_VERSION,

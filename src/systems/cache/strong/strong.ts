@@ -1,4 +1,7 @@
-/** Strong operations of a node: where they run, how others reach them, and how programs of this node do. */
+/**
+ * Strong operations of a node: where they run, how others reach them, and how programs of this node
+ * do.
+ */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
 import type { CacheRequest, CacheResponse } from '../../../wire/index.ts'

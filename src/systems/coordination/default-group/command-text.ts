@@ -1,4 +1,7 @@
-/** Commands as JSON. What JSON would change or lose is refused, since it would be wrong on all members and for good. */
+/**
+ * Commands as JSON. What JSON would change or lose is refused, since it would be wrong on all
+ * members and for good.
+ */
 import { EncodingError, encodeJson } from '../../../wire/index.ts'
 import { RaftCommandError } from '../errors.ts'
 

@@ -1,4 +1,7 @@
-/** Raft messages in the format of the Python implementation: their fields as JSON, and back. Commands stay the text that they came as. */
+/**
+ * Raft messages in the format of the Python implementation: their fields as JSON, and back.
+ * Commands stay the text that they came as.
+ */
 import { isObject } from '../../../base/index.ts'
 import { floatText, memberStarts, quoted, scanArray, valueText } from '../../../wire/index.ts'
 import type { Entry, EntryType } from '../raft/log.ts'
@@ -11,7 +14,10 @@ export const RPC_KINDS: ReadonlySet<string> = new Set<RpcKind>([
   'install_snapshot',
 ])
 
-/** @param self URL of the node that asks. @returns undefined: other implementations do not know this message */
+/**
+ * @param self URL of the node that asks.
+ * @returns undefined: other implementations do not know this message
+ */
 export function requestText(self: string, request: RaftRequest): string | undefined {
   const id = quoted(self)
   switch (request.kind) {
@@ -159,7 +165,10 @@ function entriesOf(parsed: readonly unknown[], text: string): Entry[] | undefine
 
 const TYPES: ReadonlySet<unknown> = new Set<EntryType>(['command', 'config', 'noop', 'snapshot'])
 
-/** @param parsed the value whose text starts at `start`. @returns undefined: it is no entry of a log */
+/**
+ * @param parsed the value whose text starts at `start`.
+ * @returns undefined: it is no entry of a log
+ */
 export function entryOf(parsed: unknown, text: string, start: number): Entry | undefined {
   if (!isObject(parsed)) return undefined
   const {

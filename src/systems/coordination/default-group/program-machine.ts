@@ -1,4 +1,7 @@
-/** The state machine of a program as a group runs it: commands are JSON texts, snapshots bytes, and what the program throws is the outcome of its command. */
+/**
+ * The state machine of a program as a group runs it: commands are JSON texts, snapshots bytes, and
+ * what the program throws is the outcome of its command.
+ */
 import { isThenable, type LogScope } from '../../../base/index.ts'
 import { parseJson } from '../../../wire/index.ts'
 import type { StateMachine } from '../raft/group.ts'

@@ -46,7 +46,10 @@ export class RunningMember {
     this.#members = host.settings.raftMembers.map(comparableNodeUrl)
   }
 
-  /** Reads what the member has stored. @throws CoordinationSetupError, DamagedMemberError (by way of the promise) */
+  /**
+   * Reads what the member has stored.
+   * @throws CoordinationSetupError, DamagedMemberError (by way of the promise)
+   */
   static async open(host: SystemHost): Promise<RunningMember> {
     const { env, settings } = host
     if (!settings.fabricRoutingEnabled)
@@ -99,9 +102,13 @@ export class RunningMember {
     })
   }
 
-  /** Called when the node runs and its program has not joined yet: the stored member takes part without it. */
+  /**
+   * Called when the node runs and its program has not joined yet: the stored member takes part
+   * without it.
+   */
   awaitProgram(): void {
-    // Without a stored state, the program may still bring that of a Python member, and with it a vote.
+    // Without a stored state, the program may still bring that of a Python member, and with it a
+    // vote.
     if (this.#stored === undefined) return
     this.#waiting = new WaitingMember(
       {
@@ -116,7 +123,10 @@ export class RunningMember {
     )
   }
 
-  /** Called when the node runs and its program has joined. Rejects when the state can not be taken over or stored. */
+  /**
+   * Called when the node runs and its program has joined. Rejects when the state can not be taken
+   * over or stored.
+   */
   async begin(program: ProgramGroup): Promise<void> {
     this.#program = program
     if (this.#waiting !== undefined) this.#stored = await this.#waiting.end()
@@ -165,7 +175,10 @@ export class RunningMember {
     return { voters: this.#members, learners: [] }
   }
 
-  /** Nothing is stored: the member begins empty, or with the state of the Python member whose place it takes. */
+  /**
+   * Nothing is stored: the member begins empty, or with the state of the Python member whose place
+   * it takes.
+   */
   async #firstState({ pythonState }: ProgramGroup): Promise<StoredMember> {
     const members = this.#configured
     const taken = pythonState === undefined ? undefined : takenState(pythonState)

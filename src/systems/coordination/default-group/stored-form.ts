@@ -1,6 +1,7 @@
 /**
- * The stored log in the form that the Python implementation gives it: entries with a checksum each. What a Python member has stored can be taken over,
- * so that a member of this implementation can go on in its place.
+ * The stored log in the form that the Python implementation gives it: entries with a checksum each.
+ * What a Python member has stored can be taken over, so that a member of this implementation can go
+ * on in its place.
  */
 import { createHash } from 'node:crypto'
 import type { Env } from '../../../base/index.ts'
@@ -71,7 +72,10 @@ export interface TakenState {
   readonly entries: readonly Entry[]
 }
 
-/** Reads `persistent_state.json` of a Python member. @throws DamagedMemberError */
+/**
+ * Reads `persistent_state.json` of a Python member.
+ * @throws DamagedMemberError
+ */
 export function readPythonState(text: string): TakenState {
   let state: Readonly<Record<string, unknown>>
   try {

@@ -1,4 +1,6 @@
-/** The default group: state machines of programs, on nodes of this and of the Python implementation. */
+/**
+ * The default group: state machines of programs, on nodes of this and of the Python implementation.
+ */
 import type { SystemDefinition } from '../../contract/index.ts'
 import { defaultGroupDoctor } from './doctor.ts'
 import { defaultGroupMetrics } from './metrics.ts'

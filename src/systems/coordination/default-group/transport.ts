@@ -1,4 +1,7 @@
-/** Requests and answers of the members of the default group, in the messages of the Python implementation. An answer is known by the id of its request. */
+/**
+ * Requests and answers of the members of the default group, in the messages of the Python
+ * implementation. An answer is known by the id of its request.
+ */
 import { comparableNodeUrl, type Env, type LogScope } from '../../../base/index.ts'
 import type { MessageRouter } from '../../../fabric/index.ts'
 import {

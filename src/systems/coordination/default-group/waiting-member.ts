@@ -1,6 +1,6 @@
 /**
- * The member of a node whose program has not joined yet. It votes and stores entries, so that the others do not lack it. It applies nothing, and never
- * stands for election.
+ * The member of a node whose program has not joined yet. It votes and stores entries, so that the
+ * others do not lack it. It applies nothing, and never stands for election.
  */
 import { Group, type GroupDeps, type GroupEvents } from '../raft/group.ts'
 import type { MemberStore, StoredMember } from '../storage/member-store.ts'
@@ -41,7 +41,10 @@ export class WaitingMember {
     this.#group.stop()
   }
 
-  /** The program takes over. @returns all that this member knows, which is stored then */
+  /**
+   * The program takes over.
+   * @returns all that this member knows, which is stored then
+   */
   async end(): Promise<StoredMember> {
     this.#group.stop()
     await this.#written

@@ -1,4 +1,7 @@
-/** What people change of the group and of what it keeps, for the record of who changed what. The changes of programs are not recorded. */
+/**
+ * What people change of the group and of what it keeps, for the record of who changed what. The
+ * changes of programs are not recorded.
+ */
 import type { ChangesOf } from '../../contract/index.ts'
 import type { COORDINATION_FUNCTIONS } from './function-names.ts'
 

@@ -1,4 +1,7 @@
-/** What the functions of the coordination group have in common: the way to the leader, and the rules of `coordination_rights`. */
+/**
+ * What the functions of the coordination group have in common: the way to the leader, and the rules
+ * of `coordination_rights`.
+ */
 import type { Env } from '../../../base/index.ts'
 import {
   type Call,
@@ -33,7 +36,10 @@ export function waitMsOf(call: Call, seconds: number): number {
 export class FunctionContext {
   readonly ask: Ask
   readonly random: Env['random']
-  /** Only programs of the own cluster change the group; where there are rules, only its administrator. */
+  /**
+   * Only programs of the own cluster change the group; where there are rules, only its
+   * administrator.
+   */
   readonly forOperators: FunctionOptions
   readonly #rights: Rights | undefined
 

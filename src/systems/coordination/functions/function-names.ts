@@ -1,4 +1,7 @@
-/** Functions of a coordination group, and where commands for them run. Every node knows these, also without a member. */
+/**
+ * Functions of a coordination group, and where commands for them run. Every node knows these, also
+ * without a member.
+ */
 import type { Whereabouts } from '../../../rpc/index.ts'
 
 export const COORDINATION_FUNCTIONS = {

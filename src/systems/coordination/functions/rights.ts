@@ -1,4 +1,7 @@
-/** Who may read and write which shared settings, and take which locks: the rules of `coordination_rights`. */
+/**
+ * Who may read and write which shared settings, and take which locks: the rules of
+ * `coordination_rights`.
+ */
 import { type NameSet, nameSet } from '../../../base/index.ts'
 import { type Caller, knownIdentity } from '../../../rpc/index.ts'
 import type { Settings } from '../../../settings/index.ts'

@@ -1,4 +1,7 @@
-/** Values by key, each with the revision that it was written at, and the latest changes for those who watch. */
+/**
+ * Values by key, each with the revision that it was written at, and the latest changes for those
+ * who watch.
+ */
 import { SortedKeys } from './sorted-keys.ts'
 
 export interface KeyValue {
@@ -40,7 +43,9 @@ export interface Page<Item> {
 const CHANGES_MAX = 10_000
 /** Characters of the changes that are kept. */
 const CHANGES_SIZE_MAX = 32 * 1024 * 1024
-/** What an item adds to a page besides its characters: thousands of short ones take time as well. */
+/**
+ * What an item adds to a page besides its characters: thousands of short ones take time as well.
+ */
 const ITEM_SIZE = 100
 /** Characters of all keys and values. */
 const SIZE_MAX = 64 * 1024 * 1024
@@ -86,7 +91,10 @@ export class KeyValueTable {
     return this.page(prefix, '', Number.POSITIVE_INFINITY).items
   }
 
-  /** The values of {@link list} that follow the key `after`, until they have so many characters together. One always fits. */
+  /**
+   * The values of {@link list} that follow the key `after`, until they have so many characters
+   * together. One always fits.
+   */
   page(prefix: string, after: string, characters: number): Page<KeyValue> {
     const items: KeyValue[] = []
     let size = 0
@@ -101,7 +109,10 @@ export class KeyValueTable {
     return { items, isLast: true }
   }
 
-  /** All of the writes, or none. @returns the first condition that does not hold, or `full` */
+  /**
+   * All of the writes, or none.
+   * @returns the first condition that does not hold, or `full`
+   */
   write(
     conditions: readonly KeyCondition[],
     writes: readonly KeyWrite[],
@@ -132,7 +143,8 @@ export class KeyValueTable {
   }
 
   /**
-   * Those of keys that begin with `prefix`, until they have so many characters together. Changes of one write are never parted.
+   * Those of keys that begin with `prefix`, until they have so many characters together. Changes of
+   * one write are never parted.
    * @returns undefined: some of them are not kept any more
    */
   changesAfter(revision: number, prefix: string, characters: number): Page<KeyChange> | undefined {

@@ -1,6 +1,8 @@
 /**
- * Changes of values in a group that is full. The limit counts what a write adds, and not what it replaces. That rule can not change: members of earlier
- * releases, and logs that are read again, must come to the same values. So the old values are deleted by a command before, in the same entry.
+ * Changes of values in a group that is full. The limit counts what a write adds, and not what it
+ * replaces. That rule can not change: members of earlier releases, and logs that are read again,
+ * must come to the same values. So the old values are deleted by a command before, in the same
+ * entry.
  */
 import type { Command, CommandTo } from '../state-machine.ts'
 import { type KeyValueTable, type KeyWrite, sizeOf } from './key-value-table.ts'
@@ -14,7 +16,8 @@ export function valuesId(id: string): string {
 
 /**
  * @param pending commands of the log that are not applied yet
- * @returns two commands, of which both succeed or both change nothing; `later`: when what is pending was applied; undefined: there is no room
+ * @returns two commands, of which both succeed or both change nothing; `later`: when what is
+ *   pending was applied; undefined: there is no room
  */
 export function replacingWrite(
   { expected, id, writes }: Omit<Write, 'op'>,

@@ -1,5 +1,6 @@
 /**
- * Keys in order, so that a page of them costs what it returns and not a sort of all. They are in chunks: a new key moves those of its own chunk only.
+ * Keys in order, so that a page of them costs what it returns and not a sort of all. They are in
+ * chunks: a new key moves those of its own chunk only.
  */
 const CHUNK_MAX = 512
 

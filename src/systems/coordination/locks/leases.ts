@@ -1,7 +1,9 @@
 /**
- * Leases of locks: how long each holder, and each program that waits for a lock, may be silent before it loses its place.
+ * Leases of locks: how long each holder, and each program that waits for a lock, may be silent
+ * before it loses its place.
  *
- * Only the leader measures them, with its monotonic clock. A new leader begins every lease again, so one may last longer than agreed, and never shorter.
+ * Only the leader measures them, with its monotonic clock. A new leader begins every lease again,
+ * so one may last longer than agreed, and never shorter.
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../../base/index.ts'
 import type { Lock, LockPlace } from './locks.ts'
@@ -25,7 +27,10 @@ export class Leases {
   readonly #leases = new Map<string, Lease>()
   #deadlines: DeadlineQueue<Lease> | undefined
 
-  /** @param onExpired releases the place. It is called again after another `leaseMs`, until the place is gone */
+  /**
+   * @param onExpired releases the place. It is called again after another `leaseMs`, until the
+   *   place is gone
+   */
   constructor(
     env: Pick<Env, 'clock' | 'timers'>,
     onExpired: (name: string, holder: string) => void,
@@ -34,7 +39,10 @@ export class Leases {
     this.#onExpired = onExpired
   }
 
-  /** Begins a lease for every place. @param locks none: this member does not lead */
+  /**
+   * Begins a lease for every place.
+   * @param locks none: this member does not lead
+   */
   restart(locks: Iterable<Lock>): void {
     this.#deadlines?.close()
     this.#leases.clear()
@@ -45,11 +53,16 @@ export class Leases {
     for (const { name, places } of locks) for (const place of places) this.#begin(name, place)
   }
 
-  /** Called when the log has changed a place. A holder that was just granted the lock gets the full time. @param place undefined: it is released */
+  /**
+   * Called when the log has changed a place. A holder that was just granted the lock gets the full
+   * time.
+   * @param place undefined: it is released
+   */
   update(name: string, holder: string, place: LockPlace | undefined): void {
     const known = this.#leases.get(placeKey(name, holder))
     if (place !== undefined) {
-      // An expired lease stays expired, even if the lock is granted to its holder before the release is committed.
+      // An expired lease stays expired, even if the lock is granted to its holder before the
+      // release is committed.
       if (known?.place.token !== place.token) this.#begin(name, place, known?.isExpired)
     } else if (known !== undefined) {
       this.#deadlines?.remove(known.deadline)

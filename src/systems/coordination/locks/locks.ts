@@ -1,6 +1,6 @@
 /**
- * Locks as the log knows them: who holds each, and who waits in which order. Nothing here reads a clock. The leader counts the time of each holder, and
- * proposes to end what is over.
+ * Locks as the log knows them: who holds each, and who waits in which order. Nothing here reads a
+ * clock. The leader counts the time of each holder, and proposes to end what is over.
  */
 
 export interface LockPlace {
@@ -9,7 +9,10 @@ export interface LockPlace {
   /** For people: which program and node. */
   readonly info: string
   readonly leaseMs: number
-  /** Rises with every grant of any lock. Whatever the lock protects can refuse a smaller one than it has seen. 0: it waits. */
+  /**
+   * Rises with every grant of any lock. Whatever the lock protects can refuse a smaller one than it
+   * has seen. 0: it waits.
+   */
   readonly token: number
 }
 
@@ -21,7 +24,9 @@ export interface Lock {
   readonly places: readonly LockPlace[]
 }
 
-/** By holder, in the order of asking. Places are granted in this order too, so holders come first. */
+/**
+ * By holder, in the order of asking. Places are granted in this order too, so holders come first.
+ */
 type Places = Map<string, LockPlace>
 
 interface KeptLock {
@@ -62,7 +67,9 @@ export class Locks {
     return this.#locks.get(name)?.places.get(holder)
   }
 
-  /** Grants the lock, or puts its holder at the end of those who wait. Asking again changes nothing. */
+  /**
+   * Grants the lock, or puts its holder at the end of those who wait. Asking again changes nothing.
+   */
   acquire(
     name: string,
     holders: number,
@@ -80,7 +87,10 @@ export class Locks {
     return place
   }
 
-  /** @returns undefined: it neither held it nor waited. Otherwise who got the lock by that, if anybody */
+  /**
+   * @returns undefined: it neither held it nor waited. Otherwise who got the lock by that, if
+   *   anybody
+   */
   release(name: string, holder: string, revision: number): { readonly next?: string } | undefined {
     const lock = this.#locks.get(name)
     const place = lock?.places.get(holder)

@@ -1,6 +1,8 @@
 /**
- * Bootstrap of the coordination group, which happens once. The node that the setting names first asks all others whether their storage is empty. If so, it
- * sends them the list of members. It becomes a candidate when all have stored the list. No other node begins a group, so there are never two.
+ * Bootstrap of the coordination group, which happens once. The node that the setting names first
+ * asks all others whether their storage is empty. If so, it sends them the list of members. It
+ * becomes a candidate when all have stored the list. No other node begins a group, so there are
+ * never two.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { FoundingMessage, Members } from './messages.ts'
@@ -129,7 +131,8 @@ export class Bootstrap {
     const { nodes } = this.#deps
     if (!isEmpty)
       return `${node} belongs to one already, and the storage of this node is empty: run mpreg raft replace ${this.#self}`
-    // Different lists could make two groups, and each would grant the same lock. Earlier releases do not send theirs.
+    // Different lists could make two groups, and each would grant the same lock. Earlier releases
+    // do not send theirs.
     if (
       there === undefined ||
       (there.length === nodes.length && nodes.every((url) => there.includes(url)))

@@ -1,4 +1,7 @@
-/** What the members of any group count, as metrics under the names that the Python implementation gives to them. */
+/**
+ * What the members of any group count, as metrics under the names that the Python implementation
+ * gives to them.
+ */
 import { counter, gauge, type Metric, metricTable } from '../../../telemetry/index.ts'
 import type { RaftCounts } from './counts.ts'
 

@@ -1,4 +1,7 @@
-/** What a member has done and seen since it started, under the names that the Python implementation gives to it. */
+/**
+ * What a member has done and seen since it started, under the names that the Python implementation
+ * gives to it.
+ */
 export class RaftCounts {
   elections_started = 0
   elections_won = 0

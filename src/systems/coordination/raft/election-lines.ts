@@ -1,4 +1,7 @@
-/** Lines of MPREG_DEBUG_RAFT, in the format of the Python implementation: why a group has the leader it has. */
+/**
+ * Lines of MPREG_DEBUG_RAFT, in the format of the Python implementation: why a group has the leader
+ * it has.
+ */
 import type { Env } from '../../../base/index.ts'
 import { type Diagnostics, fixed, flag, seconds, word } from '../../../telemetry/index.ts'
 import type { ElectionEvent } from './election-event.ts'

@@ -12,7 +12,10 @@ interface OpenRequest {
   readonly entries: number
 }
 
-/** Characters of entries in one message: nodes refuse long ones, and close a link on which too much waits. */
+/**
+ * Characters of entries in one message: nodes refuse long ones, and close a link on which too much
+ * waits.
+ */
 const ENTRIES_SIZE = 256 * 1024
 
 /** A snapshot on its way, part by part. */
@@ -29,7 +32,9 @@ export interface SendingLeader {
   readonly log: RaftLog
   readonly timing: Timing
   readonly commitIndex: number
-  /** Covers what the log has given up, and more than a follower has. Undefined: there is none yet. */
+  /**
+   * Covers what the log has given up, and more than a follower has. Undefined: there is none yet.
+   */
   snapshotAfter(index: number): Snapshot | undefined
   /** False: members never change, and messages do not name them. */
   readonly namesMembers: boolean
@@ -42,7 +47,10 @@ export class FollowerProgress {
   matchIndex = 0
   /** Its last answer in this term, in ms. */
   lastContactMs: number
-  /** The latest of its requests that was answered: whatever its answer was, the leader led when the request was sent. */
+  /**
+   * The latest of its requests that was answered: whatever its answer was, the leader led when the
+   * request was sent.
+   */
   lastAnsweredId = 0
   /** The next entry it gets. */
   #nextIndex: number
@@ -56,7 +64,9 @@ export class FollowerProgress {
   #snapshot: Transfer | undefined
   /** Its state goes up to here by a snapshot of which it has not said that entries can follow. */
   #restoredIndex = 0
-  /** What was committed when it last had all, and when that was: it is behind until it has as much. */
+  /**
+   * What was committed when it last had all, and when that was: it is behind until it has as much.
+   */
   #goal: { readonly index: number; readonly sinceMs: number }
 
   constructor(id: string, lastIndex: number, nowMs: number) {
@@ -76,17 +86,26 @@ export class FollowerProgress {
     return this.reachedIndex >= this.#goal.index ? 0 : nowMs - this.#goal.sinceMs
   }
 
-  /** It has lost its log, and needs entries that this leader does not have: it gets the state as a whole. */
+  /**
+   * It has lost its log, and needs entries that this leader does not have: it gets the state as a
+   * whole.
+   */
   isWithoutLog({ base }: RaftLog): boolean {
     return this.#restoredIndex > 0 && this.#nextIndex <= base.index
   }
 
-  /** An answer can come so late that it is one to an earlier leader, even if that was the same member. */
+  /**
+   * An answer can come so late that it is one to an earlier leader, even if that was the same
+   * member.
+   */
   wasSent(requestId: number): boolean {
     return requestId >= this.#firstRequestId && requestId <= this.#lastRequestId
   }
 
-  /** All that can be sent now. @param neededRequestId a request as late as this has to be answered; 0: none */
+  /**
+   * All that can be sent now.
+   * @param neededRequestId a request as late as this has to be answered; 0: none
+   */
   replicate(nowMs: number, leader: SendingLeader, neededRequestId: number, out: Outgoing[]): void {
     this.#expireRequests(nowMs)
     if (this.reachedIndex >= this.#goal.index && leader.commitIndex > this.#goal.index)
@@ -141,7 +160,8 @@ export class FollowerProgress {
       log,
     )
     this.#nextIndex = Math.max(1, Math.min(next, open.prevIndex))
-    // A refusal that overtook an earlier answer: what that one said is found out again. Members of the Python implementation can lose entries, too.
+    // A refusal that overtook an earlier answer: what that one said is found out again. Members of
+    // the Python implementation can lose entries, too.
     this.matchIndex = Math.min(this.matchIndex, this.#nextIndex - 1)
     this.#isReplicating = false
     this.#inflight = []
@@ -196,7 +216,8 @@ export class FollowerProgress {
       prevLogIndex,
       prevLogTerm: log.termAt(prevLogIndex) ?? 0,
       entries: count === 0 ? [] : log.from(this.#nextIndex, count),
-      // What follows these entries there may be different, and members of the Python implementation commit it without a look.
+      // What follows these entries there may be different, and members of the Python implementation
+      // commit it without a look.
       leaderCommit: Math.min(commitIndex, prevLogIndex + count),
       confirmedIndex: this.matchIndex,
     }
@@ -264,7 +285,10 @@ export class FollowerProgress {
   }
 }
 
-/** Where to go on after a follower has refused entries, by what it said of the place where the logs differ. */
+/**
+ * Where to go on after a follower has refused entries, by what it said of the place where the logs
+ * differ.
+ */
 function nextAfterConflict({ index, term }: Position, refused: number, log: RaftLog): number {
   // A member of the Python implementation, whose log is empty: also after a snapshot.
   if (index === 0) return 1

@@ -1,4 +1,7 @@
-/** Runs a member: gives it time and messages, stores and sends what it says, applies what is committed, and answers those who wait for it. */
+/**
+ * Runs a member: gives it time and messages, stores and sends what it says, applies what is
+ * committed, and answers those who wait for it.
+ */
 import { type Cancel, type DeadlineHandle, DeadlineQueue, type Env } from '../../../base/index.ts'
 import { OutcomeUnknownError } from '../../../wire/index.ts'
 import { NotLeaderError, SupersededError } from '../errors.ts'
@@ -31,7 +34,10 @@ export interface GroupEvents {
   readonly changed: () => void
   /** The member can not go on: its storage fails, or others broke the protocol. */
   readonly ended: (cause: unknown) => void
-  /** Members of the Python implementation may be in the group. What they do against the protocol is refused and reported here, and the member goes on. */
+  /**
+   * Members of the Python implementation may be in the group. What they do against the protocol is
+   * refused and reported here, and the member goes on.
+   */
   readonly refused?: (cause: Error) => void
   readonly observe?: (event: ElectionEvent, nowMs: number) => void
 }
@@ -54,7 +60,10 @@ const SNAPSHOT_EVERY = 20_000
 /** Characters of those entries. */
 const SNAPSHOT_EVERY_SIZE = 64 * 1024 * 1024
 
-/** Between two snapshots for followers that can not go on with entries: the program stands still while it writes one. */
+/**
+ * Between two snapshots for followers that can not go on with entries: the program stands still
+ * while it writes one.
+ */
 const OFFERS_APART_MS = 1_000
 
 export class Group<Result> {
@@ -80,7 +89,10 @@ export class Group<Result> {
   #cancelWake: Cancel = () => {}
   /** When the member has something to do although nothing happens. */
   #wakeMs = Number.POSITIVE_INFINITY
-  /** When the timer ends. That may be earlier: most messages only put off what is due, and a timer for each would cost more than one that ends in vain. */
+  /**
+   * When the timer ends. That may be earlier: most messages only put off what is due, and a timer
+   * for each would cost more than one that ends in vain.
+   */
   #timerMs = Number.POSITIVE_INFINITY
   /** The time for which it was to wake has come. */
   #isDue = false
@@ -111,7 +123,10 @@ export class Group<Result> {
     })
   }
 
-  /** From now on it takes part in elections. @param isFirst it begins with one */
+  /**
+   * From now on it takes part in elections.
+   * @param isFirst it begins with one
+   */
   start(isFirst: boolean): void {
     this.member.start(this.#now, isFirst)
     this.#pumpSoon()
@@ -130,7 +145,10 @@ export class Group<Result> {
     this.#pumpSoon()
   }
 
-  /** Resolves with what the command has led to. @throws NotLeaderError, OutcomeUnknownError (by way of the promise) */
+  /**
+   * Resolves with what the command has led to.
+   * @throws NotLeaderError, OutcomeUnknownError (by way of the promise)
+   */
   submit(command: string, requestId: string, timeoutMs: number): Promise<Result> {
     const entry: NewEntry = {
       type: 'command',
@@ -145,7 +163,10 @@ export class Group<Result> {
     return this.#wait(this.#writes, index, index, this.member.term, timeoutMs)
   }
 
-  /** Resolves when the state machine has all that was committed before the call, and this member still leads. */
+  /**
+   * Resolves when the state machine has all that was committed before the call, and this member
+   * still leads.
+   */
   readBarrier(timeoutMs: number): Promise<unknown> {
     const number = this.#nextRead++
     if (this.#isEnded || !this.member.requestRead(number))
@@ -216,7 +237,8 @@ export class Group<Result> {
 
   #pump(): void {
     const { member } = this
-    // What is due waits for the timer: before it, all is read that has arrived while this process was busy.
+    // What is due waits for the timer: before it, all is read that has arrived while this process
+    // was busy.
     member.tick(this.#isDue ? this.#now : Math.min(this.#now, this.#wakeMs - 1))
     this.#isDue = false
     for (const message of member.takeMessages()) this.#deps.send(message)
@@ -330,7 +352,8 @@ export class Group<Result> {
     }
     this.#cancelWake = this.#deps.env.timers.after(Math.max(0, ms - this.#now), () => {
       if (this.#now - ms < LATE_MS) return wake()
-      // The silence of others may have been this one's: messages that wait are read before this timer.
+      // The silence of others may have been this one's: messages that wait are read before this
+      // timer.
       this.#cancelWake = this.#deps.env.timers.after(0, wake)
     })
   }

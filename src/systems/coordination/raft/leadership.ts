@@ -1,4 +1,7 @@
-/** One term of one leader: how far its followers are, what that commits, who may read, and whether it still leads. */
+/**
+ * One term of one leader: how far its followers are, what that commits, who may read, and whether
+ * it still leads.
+ */
 import { FollowerProgress, type SendingLeader } from './follower-progress.ts'
 import type { RaftLog } from './log.ts'
 import type { Members, Outgoing, RaftAnswer } from './messages.ts'
@@ -71,7 +74,10 @@ export class Leadership {
     })
   }
 
-  /** @returns when the entries that the follower has stored now were sent; undefined: there were none */
+  /**
+   * @returns when the entries that the follower has stored now were sent; undefined: there were
+   *   none
+   */
   handleAnswer(
     from: string,
     requestId: number,
@@ -91,7 +97,10 @@ export class Leadership {
     return sentMs
   }
 
-  /** The last entry that a majority has stored. @param storedIndex the last one that the leader itself has */
+  /**
+   * The last entry that a majority has stored.
+   * @param storedIndex the last one that the leader itself has
+   */
   majorityMatchIndex(storedIndex: number): number {
     return this.#ofMajority((id) => (id === this.#id ? storedIndex : this.matchIndexOf(id)))
   }
@@ -127,7 +136,8 @@ export class Leadership {
   /** @param index what is committed now */
   addRead(id: number, index: number, nextRequestId: number): void {
     this.#reads.push({ id, index: Math.max(index, this.firstIndex), requestId: nextRequestId })
-    // Those that wait already are answered by what is under way; one more round of requests serves all that come until it is sent.
+    // Those that wait already are answered by what is under way; one more round of requests serves
+    // all that come until it is sent.
     if (this.#neededRequestId === 0) this.#neededRequestId = nextRequestId
   }
 

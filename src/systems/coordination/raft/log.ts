@@ -1,4 +1,7 @@
-/** The log of one member, as far as it is not covered by a snapshot. Indexes are absolute: they start at 1 and never move. */
+/**
+ * The log of one member, as far as it is not covered by a snapshot. Indexes are absolute: they
+ * start at 1 and never move.
+ */
 
 /** `snapshot`: only other implementations may write one. */
 export type EntryType = 'command' | 'config' | 'noop' | 'snapshot'
@@ -60,7 +63,9 @@ export class RaftLog {
     return this.#entries.slice(start, start + max)
   }
 
-  /** How many entries from `index` on have at most that many characters together. One always fits. */
+  /**
+   * How many entries from `index` on have at most that many characters together. One always fits.
+   */
   countFitting(index: number, max: number, characters: number): number {
     const end = Math.min(max, this.lastIndex - index + 1)
     let size = 0

@@ -1,11 +1,14 @@
 /**
- * One member of a Raft group as a pure state machine (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014; sections below are
- * those of the extended version). Requests, answers and the time come in; messages, changes to store and committed entries come out.
+ * One member of a Raft group as a pure state machine (Ongaro and Ousterhout, "In Search of an
+ * Understandable Consensus Algorithm", 2014; sections below are those of the extended version).
+ * Requests, answers and the time come in; messages, changes to store and committed entries come
+ * out.
  *
  * `Group` (group.ts) drives it. After one event or several, it
  *
  * 1. calls `tick`, sends `takeMessages` and applies `takeCommitted`;
- * 2. stores `takeWrite` unless a write is under way, and then calls `written`. Votes and acknowledgements are sent only after that;
+ * 2. stores `takeWrite` unless a write is under way, and then calls `written`. Votes and
+ *   acknowledgements are sent only after that;
  * 3. calls `tick` again at `wakeMs`.
  */
 import type { Random } from '../../../base/index.ts'
@@ -30,7 +33,10 @@ import { electionWaitMs, type Timing } from './timing.ts'
 /** Characters of a snapshot. */
 const SNAPSHOT_MAX = 256 * 1024 * 1024
 const FIRST_REQUEST_ID_MAX = 2 ** 40
-/** A leader that stepped down without a majority waits at most this long before it becomes a candidate again. */
+/**
+ * A leader that stepped down without a majority waits at most this long before it becomes a
+ * candidate again.
+ */
 const STEP_DOWN_WAIT_MS_MAX = 2_000
 
 export type Role = 'follower' | 'candidate' | 'leader'
@@ -42,7 +48,8 @@ export interface MemberOptions {
   readonly wall: () => number
   readonly timing: Timing
   /**
-   * Members of the Python implementation may be in the group. Then membership never changes, the log is never compacted, and elections have no pre-vote.
+   * Members of the Python implementation may be in the group. Then membership never changes, the
+   * log is never compacted, and elections have no pre-vote.
    */
   readonly isMixed?: boolean
   readonly observe?: (event: ElectionEvent, nowMs: number) => void
@@ -55,7 +62,10 @@ export class BrokenInvariant extends Error {
   override readonly name: string = 'BrokenInvariant'
 }
 
-/** The storage was replaced by an older copy, as from a backup: acknowledged entries are missing, and perhaps a vote. The member must not vote again. */
+/**
+ * The storage was replaced by an older copy, as from a backup: acknowledged entries are missing,
+ * and perhaps a vote. The member must not vote again.
+ */
 export class OlderLogError extends BrokenInvariant {
   constructor(confirmed: number, last: number) {
     super(
@@ -82,17 +92,25 @@ export class Member {
   /** With which the group was founded; the log and snapshots have later changes. */
   readonly #initialMembers: Members
   #snapshot: Snapshot | undefined
-  /** In a mixed group: a recent snapshot for followers that need entries which this member does not have. It is not stored. */
+  /**
+   * In a mixed group: a recent snapshot for followers that need entries which this member does not
+   * have. It is not stored.
+   */
   #followerSnapshot: Snapshot | undefined
   #needsSnapshot = false
   /** Undefined unless this member leads. */
   #leadership: Leadership | undefined
   #votes = new Set<string>()
-  /** The votes are those of a pre-vote: the candidate begins a new term only if a majority would vote for it (section 9.6 of Ongaro's thesis). */
+  /**
+   * The votes are those of a pre-vote: the candidate begins a new term only if a majority would
+   * vote for it (section 9.6 of Ongaro's thesis).
+   */
   #isPreVote = false
   #electionTimeoutMs = Number.POSITIVE_INFINITY
   #electionStartedMs = Number.NEGATIVE_INFINITY
-  /** Starts at a random number, so that late answers to requests from before a restart match none. */
+  /**
+   * Starts at a random number, so that late answers to requests from before a restart match none.
+   */
   #lastRequestId: number
   /** The last entry that `takeCommitted` has returned. */
   #deliveredIndex: number
@@ -167,7 +185,10 @@ export class Member {
       : (JSON.parse(change.command) as Members)
   }
 
-  /** Starts the election timeout. @param isFirst it ends at once, because the group was just founded */
+  /**
+   * Starts the election timeout.
+   * @param isFirst it ends at once, because the group was just founded
+   */
   start(nowMs: number, isFirst = false): void {
     this.#resetElectionTimeout(nowMs)
     if (isFirst) this.#electionTimeoutMs = nowMs
@@ -211,7 +232,10 @@ export class Member {
       this.counts.sample('average_log_replication_latency_ms', nowMs - sentMs)
   }
 
-  /** @returns the index of the first of them; undefined: this is not the leader, or it is handing over */
+  /**
+   * @returns the index of the first of them; undefined: this is not the leader, or it is handing
+   *   over
+   */
   propose(entries: readonly NewEntry[]): number | undefined {
     if (this.#leadership === undefined || this.#leadership.successor !== undefined) return undefined
     const first = this.log.lastIndex + 1
@@ -221,7 +245,8 @@ export class Member {
 
   /**
    * Adds or removes one member (section 4.1 of the thesis).
-   * @returns false: this is not the leader, another change is not committed yet, or no entry of this term is
+   * @returns false: this is not the leader, another change is not committed yet, or no entry of
+   *   this term is
    */
   changeMembers(nowMs: number, members: Members): boolean {
     const leadership = this.#leadership
@@ -238,18 +263,27 @@ export class Member {
     return true
   }
 
-  /** Followers that answer, and have lacked entries for long or lost their log. Only the leader knows of any. */
+  /**
+   * Followers that answer, and have lacked entries for long or lost their log. Only the leader
+   * knows of any.
+   */
   laggingFollowers(nowMs: number): readonly LaggingFollower[] {
     return this.#leadership?.laggingFollowers(nowMs, this.log, this.commitIndex) ?? []
   }
 
-  /** Begins a linearizable read (section 8); `leadership.confirmedReads` returns it later. @returns false: this is not the leader */
+  /**
+   * Begins a linearizable read (section 8); `leadership.confirmedReads` returns it later.
+   * @returns false: this is not the leader
+   */
   requestRead(id: number): boolean {
     this.#leadership?.addRead(id, this.commitIndex, this.#lastRequestId + 1)
     return this.#leadership !== undefined
   }
 
-  /** Leadership transfer (section 3.10 of the thesis). @param to default: the most up-to-date of the voters that answer */
+  /**
+   * Leadership transfer (section 3.10 of the thesis).
+   * @param to default: the most up-to-date of the voters that answer
+   */
   transferLeadership(nowMs: number, to?: string): boolean {
     const leadership = this.#leadership
     const { liveLeaderMs, voteTimeoutMs } = this.#options.timing
@@ -277,7 +311,8 @@ export class Member {
   compact(snapshot: Snapshot): void {
     if (snapshot.index <= this.snapshotIndex) return
     this.counts.snapshots_created++
-    // Members of the Python implementation can not go on from a snapshot: the log stays, and the snapshot only shortens the next start.
+    // Members of the Python implementation can not go on from a snapshot: the log stays, and the
+    // snapshot only shortens the next start.
     if (!this.#options.isMixed || this.log.base.index > 0) return this.#installSnapshot(snapshot)
     this.#snapshot = snapshot
     this.#isSnapshotNew = true
@@ -296,7 +331,10 @@ export class Member {
     this.#needsSnapshot = false
   }
 
-  /** Handles every timeout that has passed, advances the commit index, and sends followers what they lack. */
+  /**
+   * Handles every timeout that has passed, advances the commit index, and sends followers what they
+   * lack.
+   */
   tick(nowMs: number): void {
     const leadership = this.#leadership
     if (leadership === undefined) {
@@ -306,7 +344,8 @@ export class Member {
     }
     this.#advanceCommitIndex(leadership)
     if (this.members.learners.length > 0) this.#promoteLearner(nowMs, leadership)
-    // A leader that the group has removed leads until the change is committed (section 4.2.2 of the thesis).
+    // A leader that the group has removed leads until the change is committed (section 4.2.2 of the
+    // thesis).
     const isRemoved = !this.isVoter && this.commitIndex >= this.#lastConfigIndex()
     const quorumTimeoutMs = this.#options.timing.quorumTimeoutMs(nowMs - leadership.sinceMs)
     if (isRemoved || nowMs - leadership.majorityContactMs(nowMs) > quorumTimeoutMs) {
@@ -386,7 +425,8 @@ export class Member {
     this.tick(nowMs)
   }
 
-  // ── Elections ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Elections
+  // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #electionTimedOut(nowMs: number): void {
     // The leader is waiting for this disk. A candidate's own vote would have to wait for it, too.
@@ -468,7 +508,10 @@ export class Member {
     this.#options.observe?.({ type: 'won', votes: this.#votes.size }, nowMs)
   }
 
-  /** Then votes are refused, so that a member which was cut off does not disturb the leader (section 6). */
+  /**
+   * Then votes are refused, so that a member which was cut off does not disturb the leader (section
+   * 6).
+   */
   #hasLiveLeader(nowMs: number): boolean {
     const { liveLeaderMs } = this.#options.timing
     return (
@@ -490,7 +533,9 @@ export class Member {
     })
   }
 
-  /** Sections 5.2 and 5.4.1: one vote in a term, and only for a log that is at least as up-to-date. */
+  /**
+   * Sections 5.2 and 5.4.1: one vote in a term, and only for a log that is at least as up-to-date.
+   */
   #handleRequestVote(nowMs: number, to: string, requestId: number, request: VoteRequest): void {
     const isFree = this.votedFor === null || this.votedFor === to
     const granted =
@@ -504,7 +549,10 @@ export class Member {
     this.#answer(nowMs, to, requestId, { kind: 'request_vote', term: this.term, granted })
   }
 
-  /** A higher term, or another leader of this one, ends leading and candidacy (section 5.1). @param term at least the present one */
+  /**
+   * A higher term, or another leader of this one, ends leading and candidacy (section 5.1).
+   * @param term at least the present one
+   */
   #becomeFollower(nowMs: number, term: number): void {
     const was = this.role
     if (was === 'candidate' && !this.#isPreVote) this.#loseElection(nowMs)
@@ -514,7 +562,8 @@ export class Member {
       this.#isChanged = true
     }
     this.leader = null
-    // A follower keeps its election timeout: a candidate that can not win must not delay the others.
+    // A follower keeps its election timeout: a candidate that can not win must not delay the
+    // others.
     if (was === 'follower') return
     this.role = 'follower'
     this.#leadership = undefined
@@ -533,9 +582,13 @@ export class Member {
     )
   }
 
-  // ── Followers ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Followers
+  // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Section 5.3: accepts the entries if the log has the one before them, and otherwise says where the logs differ. */
+  /**
+   * Section 5.3: accepts the entries if the log has the one before them, and otherwise says where
+   * the logs differ.
+   */
   #handleAppendEntries(
     nowMs: number,
     from: string,
@@ -589,7 +642,10 @@ export class Member {
     }
   }
 
-  /** Adds an entry of the leader. One with another term at its index is removed, with all that follow it (section 5.3). */
+  /**
+   * Adds an entry of the leader. One with another term at its index is removed, with all that
+   * follow it (section 5.3).
+   */
   #appendEntry(entry: Entry): void {
     if (entry.index <= this.log.base.index) return
     const known = this.log.termAt(entry.index)
@@ -656,7 +712,8 @@ export class Member {
     this.#resetElectionTimeout(nowMs)
   }
 
-  // ── Log and storage ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Log and storage
+  // ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   #appendNew(entry: NewEntry): void {
     this.#appendToLog({ ...entry, term: this.term, index: this.log.lastIndex + 1 })
@@ -687,7 +744,10 @@ export class Member {
     this.members = this.#latestMembers()
   }
 
-  /** A change of members counts once its entry is in the log, committed or not (section 4.1 of the thesis). */
+  /**
+   * A change of members counts once its entry is in the log, committed or not (section 4.1 of the
+   * thesis).
+   */
   #latestMembers(): Members {
     return this.membersAt(this.log.lastIndex)
   }
@@ -708,7 +768,10 @@ export class Member {
     if (index > this.commitIndex && this.log.termAt(index) === this.term) this.commitIndex = index
   }
 
-  /** A learner becomes a voter once it has all committed entries (section 4.2.1 of the thesis). One at a time. */
+  /**
+   * A learner becomes a voter once it has all committed entries (section 4.2.1 of the thesis). One
+   * at a time.
+   */
   #promoteLearner(nowMs: number, leadership: Leadership): void {
     const { learners, voters } = this.members
     const ready = learners.find((id) => leadership.matchIndexOf(id) >= this.commitIndex)
@@ -733,7 +796,8 @@ export class Member {
 
   #snapshotAfter(index: number): Snapshot | undefined {
     if (!this.#options.isMixed) return this.#snapshot
-    // Members of the Python implementation take no entries after a snapshot, so each one has to bring all that is new.
+    // Members of the Python implementation take no entries after a snapshot, so each one has to
+    // bring all that is new.
     if (this.#followerSnapshot !== undefined && this.#followerSnapshot.index > index)
       return this.#followerSnapshot
     this.#needsSnapshot = this.commitIndex > index
@@ -744,7 +808,10 @@ export class Member {
     this.#whenStored(() => void this.#messages.push({ to, ticket: requestId, answer }), nowMs)
   }
 
-  /** Runs `then` once all present state is stored, which may be at once. It never runs if the term changes before. */
+  /**
+   * Runs `then` once all present state is stored, which may be at once. It never runs if the term
+   * changes before.
+   */
   #whenStored(then: (nowMs: number) => void, nowMs: number): void {
     const version = this.#isChanged ? this.#version + 1 : this.#version
     if (version <= this.#storedVersion) then(nowMs)

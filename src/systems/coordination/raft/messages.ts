@@ -1,4 +1,7 @@
-/** What members of a group send one another. The names are those of the Raft paper (Ongaro and Ousterhout, 2014). */
+/**
+ * What members of a group send one another. The names are those of the Raft paper (Ongaro and
+ * Ousterhout, 2014).
+ */
 import type { Entry } from './log.ts'
 
 export interface VoteRequest {
@@ -6,7 +9,9 @@ export interface VoteRequest {
   readonly term: number
   readonly lastLogIndex: number
   readonly lastLogTerm: number
-  /** The leader has asked the candidate to take over, so votes are given although the leader lives. */
+  /**
+   * The leader has asked the candidate to take over, so votes are given although the leader lives.
+   */
   readonly isHandover: boolean
 }
 
@@ -18,7 +23,10 @@ export interface AppendRequest {
   /** None: a heartbeat. */
   readonly entries: readonly Entry[]
   readonly leaderCommit: number
-  /** The last entry that the follower has confirmed to this leader. Absent: from a leader of an earlier release. */
+  /**
+   * The last entry that the follower has confirmed to this leader. Absent: from a leader of an
+   * earlier release.
+   */
   readonly confirmedIndex?: number
 }
 

@@ -1,12 +1,15 @@
 /**
- * The times of a group with members of the Python implementation: theirs, so that none of the two wins all elections or gives up a leader that the
- * other still follows.
+ * The times of a group with members of the Python implementation: theirs, so that none of the two
+ * wins all elections or gives up a leader that the other still follows.
  */
 import type { Timing } from './timing.ts'
 
 /** Options of the Python implementation, under its names. */
 export interface RaftTimes {
-  /** Until a follower that hears nothing stands for election: default 0.15 to 0.3. More members wait longer. */
+  /**
+   * Until a follower that hears nothing stands for election: default 0.15 to 0.3. More members wait
+   * longer.
+   */
   readonly electionTimeoutMinSeconds: number
   readonly electionTimeoutMaxSeconds: number
   /** Between two messages of a leader that has nothing to send: default 0.025. */

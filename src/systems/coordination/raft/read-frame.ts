@@ -1,4 +1,7 @@
-/** Whether what another node sent is a message of a group: a wrong one must not stop the member that reads it. */
+/**
+ * Whether what another node sent is a message of a group: a wrong one must not stop the member that
+ * reads it.
+ */
 import { isObject } from '../../../base/index.ts'
 import type { RaftFrame } from './messages.ts'
 
@@ -52,7 +55,10 @@ const ENTRY = {
   timestamp: 'number',
 } as const
 
-/** Undefined: it is none. @throws SyntaxError when it is not even JSON */
+/**
+ * Undefined: it is none.
+ * @throws SyntaxError when it is not even JSON
+ */
 export function readFrame(text: string): RaftFrame | undefined {
   const frame: unknown = JSON.parse(text)
   if (!hasShape(frame, { from: 'text', to: 'text' }) || !isObject(frame.body)) return undefined

@@ -14,7 +14,10 @@ export interface RecoveryQuestion {
   readonly isConnected: (node: string) => boolean
 }
 
-/** Two groups would each give away the same lock. @throws CoordinationInputError */
+/**
+ * Two groups would each give away the same lock.
+ * @throws CoordinationInputError
+ */
 export function checkRecovery({ isConnected, lost, member, self }: RecoveryQuestion): void {
   const refuse = (why: string): never => {
     throw new CoordinationInputError(why)
@@ -36,8 +39,8 @@ export function checkRecovery({ isConnected, lost, member, self }: RecoveryQuest
 }
 
 /**
- * The state of a group of one: all that this member has. Entries of which it does not know whether they were committed are kept, since a member that is
- * lost may have acknowledged them.
+ * The state of a group of one: all that this member has. Entries of which it does not know whether
+ * they were committed are kept, since a member that is lost may have acknowledged them.
  */
 export function survivingSnapshot(
   { log, term }: Pick<Member, 'log' | 'term'>,

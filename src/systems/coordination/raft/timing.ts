@@ -14,7 +14,10 @@ export interface Timing {
   readonly electionMaxMs: number
   /** Added to every such wait of this member. */
   readonly biasMs: number
-  /** A member that heard from its leader this recently lets nobody else take over; 0: it always does. */
+  /**
+   * A member that heard from its leader this recently lets nobody else take over; 0: it always
+   * does.
+   */
   readonly liveLeaderMs: number
   /** How long a candidate has to get its votes, and a successor to take over. */
   readonly voteTimeoutMs: number

@@ -1,6 +1,7 @@
 /**
- * Carries the messages of members of the coordination group as control messages of the fabric. They are addressed to ids of members, which change with
- * their storage: a node that came back with an empty one gets no messages for its former member.
+ * Carries the messages of members of the coordination group as control messages of the fabric. They
+ * are addressed to ids of members, which change with their storage: a node that came back with an
+ * empty one gets no messages for its former member.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import type { MessageRouter } from '../../../fabric/index.ts'

@@ -1,4 +1,7 @@
-/** Commands on their way to the log. Those of one turn of the event loop share an entry, since each entry costs every member more than a command does. */
+/**
+ * Commands on their way to the log. Those of one turn of the event loop share an entry, since each
+ * entry costs every member more than a command does.
+ */
 import type { Env } from '../../../base/index.ts'
 import type { Group } from '../raft/group.ts'
 import type { Command, Result } from '../state-machine.ts'
@@ -9,7 +12,9 @@ interface Pending {
   readonly reject: (error: unknown) => void
 }
 
-/** Characters after which an entry takes no more commands: a long one delays those that follow it. */
+/**
+ * Characters after which an entry takes no more commands: a long one delays those that follow it.
+ */
 const ENTRY_MAX = 64 * 1024
 
 export class CommandBatches {
@@ -18,7 +23,9 @@ export class CommandBatches {
   #pending: Pending[] = []
   /** Characters of the pending commands. */
   #size = 0
-  /** The shortest of their timeouts. Callers with a longer one ask again, as after any lost answer. */
+  /**
+   * The shortest of their timeouts. Callers with a longer one ask again, as after any lost answer.
+   */
   #timeoutMs = Number.POSITIVE_INFINITY
 
   constructor(env: Pick<Env, 'random'>, group: Pick<Group<readonly Result[]>, 'submit'>) {

@@ -1,4 +1,7 @@
-/** Brings a request to the leader of the coordination group, wherever that is now, until it is answered or its time is over. */
+/**
+ * Brings a request to the leader of the coordination group, wherever that is now, until it is
+ * answered or its time is over.
+ */
 import type { Env } from '../../../base/index.ts'
 import { NoMajorityError, OutcomeUnknownError } from '../../../wire/index.ts'
 import type { CoordinationMember } from '../coordination-member.ts'
@@ -22,10 +25,16 @@ export type Ask = <Request extends CoordinationRequest>(
 const RETRY_MS = 50
 /** Reserved for the way back of the answer. */
 const ANSWER_MS = 200
-/** Requests that may have changed something although no answer came. All others only read, or are safe to repeat. */
+/**
+ * Requests that may have changed something although no answer came. All others only read, or are
+ * safe to repeat.
+ */
 const CHANGES: ReadonlySet<CoordinationRequest['ask']> = new Set(['write', 'release', 'replace'])
 
-/** @returns sends a request, and repeats it while there is no leader: each change has an id, and counts once */
+/**
+ * @returns sends a request, and repeats it while there is no leader: each change has an id, and
+ *   counts once
+ */
 export function createLeaderClient(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
   member: OwnMember,

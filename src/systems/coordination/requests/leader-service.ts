@@ -1,6 +1,6 @@
 /**
- * Requests that only the leader of the coordination group answers: values, locks and their leases, and changes of members. Other nodes pass theirs on to it
- * (leader-client.ts).
+ * Requests that only the leader of the coordination group answers: values, locks and their leases,
+ * and changes of members. Other nodes pass theirs on to it (leader-client.ts).
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import { CoordinationInputError, HistoryGoneError } from '../../../wire/index.ts'
@@ -21,7 +21,10 @@ type ReadRequest = RequestTo<'get' | 'list' | 'backup' | 'lock' | 'renew' | 'wat
 
 /** Reserved for the way back of the answer. */
 const ANSWER_MS = 200
-/** Characters of values or changes in one answer: a longer one would delay heartbeats, and may exceed the limit of a link. */
+/**
+ * Characters of values or changes in one answer: a longer one would delay heartbeats, and may
+ * exceed the limit of a link.
+ */
 const PAGE_SIZE = 512 * 1024
 /** Between two attempts of a write that waits for pending commands. */
 const RETRY_MS = 10
@@ -50,7 +53,9 @@ export class LeaderService {
     this.#leases = new Leases(env, (name, holder) => this.#releaseExpired(name, holder))
   }
 
-  /** @throws NotLeaderError, OutcomeUnknownError and those of the request (by way of the promise) */
+  /**
+   * @throws NotLeaderError, OutcomeUnknownError and those of the request (by way of the promise)
+   */
   async answer(request: CoordinationRequest, timeoutMs: number): Promise<AnyAnswer> {
     switch (request.ask) {
       case 'write':
@@ -100,7 +105,8 @@ export class LeaderService {
     this.#waiters.endAll()
   }
 
-  // ── Values ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Values
+  // ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #write(
     request: RequestTo<'write'>,
@@ -129,7 +135,8 @@ export class LeaderService {
       const leftMs = deadlineMs - this.#env.clock.monotonic()
       if (commands === undefined || leftMs <= 0) return { full: true }
       if (commands !== 'later') {
-        // Not by way of the batches: no other command may come between the state that was examined and this entry.
+        // Not by way of the batches: no other command may come between the state that was examined
+        // and this entry.
         const text = JSON.stringify(commands)
         const [room, values] = await this.#group.submit(text, this.#env.random.ulid(), leftMs)
         return (room !== undefined && 'refused' in room ? room : values) as Result
@@ -140,7 +147,8 @@ export class LeaderService {
 
   async #read(request: ReadRequest, timeoutMs: number): Promise<AnyAnswer> {
     const deadlineMs = this.#deadline(timeoutMs)
-    // Without a majority that still follows it, this member may have been replaced as the leader and not know it.
+    // Without a majority that still follows it, this member may have been replaced as the leader
+    // and not know it.
     await this.#group.readBarrier(timeoutMs)
     switch (request.ask) {
       case 'get':
@@ -205,7 +213,8 @@ export class LeaderService {
     )
   }
 
-  // ── Locks ───────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Locks
+  // ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #acquire(
     request: RequestTo<'acquire'>,
@@ -224,10 +233,12 @@ export class LeaderService {
           `lock ${name} is refused: too many locks, or too many who wait for it`,
         )
     } else {
-      // A repeated request changes nothing and needs no entry. This member only has to be the leader still.
+      // A repeated request changes nothing and needs no entry. This member only has to be the
+      // leader still.
       await this.#group.readBarrier(timeoutMs)
     }
-    // Asking again renews the lease. If it has expired, the place is about to be released, and the next request gets a new one.
+    // Asking again renews the lease. If it has expired, the place is about to be released, and the
+    // next request gets a new one.
     if (!this.#leases.renew(name, holder)) return { token: 0 }
     const token = await this.#waiters.until(
       placeKey(name, holder),
@@ -238,14 +249,18 @@ export class LeaderService {
     return { token }
   }
 
-  /** The holder was silent for longer than its lease. It loses the lock on all members once this command is committed. */
+  /**
+   * The holder was silent for longer than its lease. It loses the lock on all members once this
+   * command is committed.
+   */
   #releaseExpired(name: string, holder: string): void {
     this.#log.info(`lease ended lock=${name} holder=${holder}`)
     // Where this fails, the lease expires again, and the release is repeated.
     this.#commands.submit({ op: 'release', name, holder }, RELEASE_MS).catch(() => {})
   }
 
-  // ── Members ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Members
+  // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** @param node null: the most up-to-date member */
   #transferLeadership(node: string | null): boolean {
@@ -254,8 +269,10 @@ export class LeaderService {
   }
 
   /**
-   * A node's member comes back with an empty storage and thus another id. The old id is removed first. Then the new one is added as a learner, which
-   * becomes a voter when it has caught up. Each call does the next step. @returns whether all is done
+   * A node's member comes back with an empty storage and thus another id. The old id is removed
+   * first. Then the new one is added as a learner, which becomes a voter when it has caught up.
+   * Each call does the next step.
+   * @returns whether all is done
    */
   #replaceMember({ isEmpty, member, node }: RequestTo<'replace'>): boolean {
     const { learners, voters } = this.#group.member.members

@@ -1,4 +1,7 @@
-/** The other members of the coordination group, as this node reaches them: links to their nodes, and calls of functions there. */
+/**
+ * The other members of the coordination group, as this node reaches them: links to their nodes, and
+ * calls of functions there.
+ */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { type Caller, ownCall, ownCaller } from '../../../rpc/index.ts'
 import {
@@ -25,7 +28,10 @@ export interface LeaderAnswer {
   readonly moved?: string
 }
 
-/** What `raft_member` returns: the id of a node's member, and whether its storage has nothing of any group. */
+/**
+ * What `raft_member` returns: the id of a node's member, and whether its storage has nothing of any
+ * group.
+ */
 export interface MemberFound {
   readonly member: string
   readonly isEmpty: boolean
@@ -58,13 +64,19 @@ export class OtherMembers {
     return peers !== undefined && links?.isConnected(peers.resolve(node)) === true
   }
 
-  /** Whether a linked node is one of the Python implementation: those announce no extension of the protocol. */
+  /**
+   * Whether a linked node is one of the Python implementation: those announce no extension of the
+   * protocol.
+   */
   isPython(node: string): boolean {
     const { links, peers } = this.#fabric ?? {}
     return this.isLinked(node) && peers !== undefined && !links?.has(peers.resolve(node), 'sync/1')
   }
 
-  /** Calls a function of another member's node. @throws NotLeaderError if the node does not offer it (by way of the promise) */
+  /**
+   * Calls a function of another member's node.
+   * @throws NotLeaderError if the node does not offer it (by way of the promise)
+   */
   async call(
     node: string,
     fun: keyof typeof COORDINATION_FUNCTIONS,
@@ -113,7 +125,10 @@ export class OtherMembers {
     for (const abandon of [...this.#abandon]) abandon()
   }
 
-  /** A leader whose process hangs does not answer while its link stays. The wait ends when the others elect a new one. */
+  /**
+   * A leader whose process hangs does not answer while its link stays. The wait ends when the
+   * others elect a new one.
+   */
   #whileItLeads(node: string, answer: Promise<unknown>): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const abandon = () => reject(new OutcomeUnknownError(`${node} does not lead any more`))

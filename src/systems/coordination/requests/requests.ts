@@ -33,7 +33,10 @@ export type CoordinationRequest =
 export interface ListPage {
   readonly values: readonly KeyValue[]
   readonly revision: number
-  /** The last key of this page. Null: there are no more; absent: a leader of an earlier release has answered with all values. */
+  /**
+   * The last key of this page. Null: there are no more; absent: a leader of an earlier release has
+   * answered with all values.
+   */
   readonly next?: string | null
 }
 

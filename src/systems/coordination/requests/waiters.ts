@@ -10,7 +10,10 @@ export class Waiters {
     this.#timers = timers
   }
 
-  /** Resolves with what `find` returns, or with `otherwise` after `waitMs`, or as soon as this member stops leading. */
+  /**
+   * Resolves with what `find` returns, or with `otherwise` after `waitMs`, or as soon as this
+   * member stops leading.
+   */
   until<T>(
     subject: string,
     find: () => T | undefined,

@@ -1,7 +1,8 @@
 /**
- * Where a member's log and snapshots are: in a journal of their own if the storage has journals, and otherwise in the database of the node. A log that an
- * earlier release has written to the database moves to a journal once. After that the earlier release must refuse to start with it, since it would have
- * forgotten votes.
+ * Where a member's log and snapshots are: in a journal of their own if the storage has journals,
+ * and otherwise in the database of the node. A log that an earlier release has written to the
+ * database moves to a journal once. After that the earlier release must refuse to start with it,
+ * since it would have forgotten votes.
  */
 import type { LogScope } from '../../../base/index.ts'
 import type { Journal, LogStore, Promised, StateStorage } from '../../../storage/index.ts'
@@ -27,13 +28,17 @@ export interface Snapshots {
 
 /** State of a log that has moved. Earlier releases refuse its format. */
 const MOVED = '{"format":2}'
-/** State of a journal before there is a member; without any, the journal is not the one that the log has moved to. */
+/**
+ * State of a journal before there is a member; without any, the journal is not the one that the log
+ * has moved to.
+ */
 export const NO_MEMBER = ''
 const NAMESPACE = 'mpreg:raft'
 const PAGE = 1_000
 
 /**
- * @param mayBeginAnew where the journal is gone, the member is a new one: its name is, too, so that it can not vote again in place of the old one
+ * @param mayBeginAnew where the journal is gone, the member is a new one: its name is, too, so that
+ *   it can not vote again in place of the old one
  * @throws DamagedMemberError, StorageError (by way of the promise)
  */
 export async function openLogLocation(

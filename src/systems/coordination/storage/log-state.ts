@@ -1,4 +1,7 @@
-/** What is written with each change of a stored log: all that a member must not forget, apart from entries and the text of its snapshot. */
+/**
+ * What is written with each change of a stored log: all that a member must not forget, apart from
+ * entries and the text of its snapshot.
+ */
 import { DamagedMemberError } from '../errors.ts'
 import type { Members, Snapshot } from '../raft/messages.ts'
 

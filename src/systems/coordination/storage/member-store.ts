@@ -1,6 +1,7 @@
 /**
- * The persistent state of a Raft member (figure 2 of the paper): log, term and vote, which are written together, and the newest snapshot. Where a snapshot
- * of the leader ends after the stored log, positions and indexes drift apart. `offset` in the stored state is the difference.
+ * The persistent state of a Raft member (figure 2 of the paper): log, term and vote, which are
+ * written together, and the newest snapshot. Where a snapshot of the leader ends after the stored
+ * log, positions and indexes drift apart. `offset` in the stored state is the difference.
  */
 import type { LogScope } from '../../../base/index.ts'
 import { type LogBounds, type StateStorage, StorageError } from '../../../storage/index.ts'
@@ -19,10 +20,16 @@ export interface StoredMember extends StoredState {
 /** How entries and snapshots are written. */
 export interface StoredForm {
   textOf(entry: Entry): string
-  /** @param index that it should have. @throws DamagedMemberError */
+  /**
+   * @param index that it should have.
+   * @throws DamagedMemberError
+   */
   entryOf(text: string, index: number): Entry
   snapshotText(snapshot: Snapshot): string
-  /** The state in a snapshot. @throws DamagedMemberError */
+  /**
+   * The state in a snapshot.
+   * @throws DamagedMemberError
+   */
   stateOf(text: string): string
 }
 
@@ -89,7 +96,10 @@ export class MemberStore {
     }
   }
 
-  /** Stores a new member. @param snapshot with which it begins, in place of all that was stored before; default: nothing */
+  /**
+   * Stores a new member.
+   * @param snapshot with which it begins, in place of all that was stored before; default: nothing
+   */
   async found(id: string, members: Members, snapshot?: Snapshot): Promise<StoredMember> {
     const { logs, snapshots } = this.#opened
     const before = this.#state

@@ -1,4 +1,6 @@
-/** How long the disk takes to keep what a member writes. Every change waits for it, and so do votes. */
+/**
+ * How long the disk takes to keep what a member writes. Every change waits for it, and so do votes.
+ */
 import type { Clock } from '../../../base/index.ts'
 import type { MemberStore } from './member-store.ts'
 

@@ -1,4 +1,7 @@
-/** `catalog_query`: entries of one kind, filtered, in order, page by page, without what the viewer may not see. */
+/**
+ * `catalog_query`: entries of one kind, filtered, in order, page by page, without what the viewer
+ * may not see.
+ */
 
 import {
   governedNames,
@@ -125,7 +128,10 @@ function nameAsked(kind: CatalogKind, request: QueryFields): string {
   return kind === 'queues' ? queryText(request.queue_name) : ''
 }
 
-/** The plural is the name; the singular will do. @throws QueryError */
+/**
+ * The plural is the name; the singular will do.
+ * @throws QueryError
+ */
 function kindOf(asked: unknown): CatalogKind {
   const word = queryText(asked).trim().toLowerCase().replaceAll('-', '_')
   const kind = CATALOG_KINDS.find((known) => known === word || known === `${word}s`)
@@ -134,7 +140,10 @@ function kindOf(asked: unknown): CatalogKind {
   return kind
 }
 
-/** What is asked of the entries of each kind besides place, scope and tags. Each reads its fields of the request once. */
+/**
+ * What is asked of the entries of each kind besides place, scope and tags. Each reads its fields of
+ * the request once.
+ */
 const FILTERS: {
   readonly [Kind in CatalogKind]: (
     request: QueryFields,
@@ -196,12 +205,18 @@ const FILTERS: {
   cache_profiles: () => () => true,
 }
 
-/** Wildcards of subscriptions stand for whole words, in a name without dots too: a dot on both sides says so. */
+/**
+ * Wildcards of subscriptions stand for whole words, in a name without dots too: a dot on both sides
+ * says so.
+ */
 function isSubscribed(pattern: string, topic: string): boolean {
   return matchesTopicGlob(`.${pattern}`, `.${topic}`)
 }
 
-/** Nodes have no namespace: the beginning of anything they are known by will do, as in `cluster_map_v2`. */
+/**
+ * Nodes have no namespace: the beginning of anything they are known by will do, as in
+ * `cluster_map_v2`.
+ */
 export function isNodeNamed(
   prefix: string,
   { capabilities, cluster_id, node_id, resources }: NodeEntry,

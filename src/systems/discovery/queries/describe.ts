@@ -1,6 +1,6 @@
 /**
- * `rpc_describe`: functions with their whole specifications. Most nodes announce a summary only; the rest is asked of them when
- * somebody wants it.
+ * `rpc_describe`: functions with their whole specifications. Most nodes announce a summary only;
+ * the rest is asked of them when somebody wants it.
  */
 
 import type { Viewer } from '../../../authorization/index.ts'
@@ -24,7 +24,10 @@ import {
 import { type Functions, itemOf, type ListedFunction } from './functions.ts'
 import { type Command, functionAsked, openQuestion, type QueryContext } from './query-context.ts'
 
-/** `local`: this node's. `catalog`: as far as the catalog knows. `auto`: what it lacks is asked for. `scatter`: all is asked. */
+/**
+ * `local`: this node's. `catalog`: as far as the catalog knows. `auto`: what it lacks is asked for.
+ * `scatter`: all is asked.
+ */
 type Mode = 'auto' | 'local' | 'catalog' | 'scatter'
 
 /** Nodes asked at the same time. */
@@ -104,7 +107,10 @@ interface Fetched {
   readonly errors: readonly NodeFailure[]
 }
 
-/** Asks the nodes of some functions for their specifications, a few nodes at a time. A node that fails leaves its functions without. */
+/**
+ * Asks the nodes of some functions for their specifications, a few nodes at a time. A node that
+ * fails leaves its functions without.
+ */
 async function askNodes(
   callNode: CallNode,
   wanted: readonly ListedFunction[],
@@ -193,7 +199,10 @@ function endpoint({ cluster_id, node_id }: ListedFunction): FunctionEntry {
   }
 }
 
-/** What was not asked for is left out. @throws RpcError with what the node says went wrong */
+/**
+ * What was not asked for is left out.
+ * @throws RpcError with what the node says went wrong
+ */
 function specsIn(answered: unknown, node: OfNode): (readonly [string, unknown])[] {
   const [{ cluster_id, node_id }] = node
   const asked = new Set(node.map(keyOf))
@@ -203,7 +212,10 @@ function specsIn(answered: unknown, node: OfNode): (readonly [string, unknown])[
   })
 }
 
-/** Specifications stay the text they are: their digest is over it. @throws RpcError */
+/**
+ * Specifications stay the text they are: their digest is over it.
+ * @throws RpcError
+ */
 function itemsIn(answered: unknown): RecordOf<typeof describedFunctions>['items'] {
   const text = answered instanceof RawJson ? answered.text : ''
   const value =

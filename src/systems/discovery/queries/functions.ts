@@ -1,8 +1,9 @@
 /**
- * Functions as listings show them: one item for each version on each node. `rpc_list` and `rpc_report` are answered here, `rpc_describe`
- * in describe.ts.
+ * Functions as listings show them: one item for each version on each node. `rpc_list` and
+ * `rpc_report` are answered here, `rpc_describe` in describe.ts.
  *
- * Empty fields (null, `''`) are left out unless a field is always written; readers default what is missing.
+ * Empty fields (null, `''`) are left out unless a field is always written; readers default what is
+ * missing.
  */
 
 import {
@@ -71,7 +72,10 @@ export class Functions {
   readonly #ownInOrder = keepInOrder(compareListed)
   readonly #allInOrder = keepInOrder(compareListed)
 
-  /** @param isDead whether a node was found dead. Its record lives on for a while, in case it returns */
+  /**
+   * @param isDead whether a node was found dead. Its record lives on for a while, in case it
+   *   returns
+   */
   constructor(
     context: QueryContext,
     registry: Pick<Registry, 'list'>,
@@ -107,7 +111,10 @@ export class Functions {
     }
   }
 
-  /** What a request asks for and the viewer may see, in order. @param whose `own`: of this node only */
+  /**
+   * What a request asks for and the viewer may see, in order.
+   * @param whose `own`: of this node only
+   */
   matching(request: QueryFields, viewer: Viewer, whose: 'all' | 'own'): readonly ListedFunction[] {
     const { policy } = this.#context.visibility
     const area = areaOf(request)
@@ -151,7 +158,10 @@ export class Functions {
     ]
   }
 
-  /** What a function and its node can do, together: some nodes announce it with the function, some with the node. */
+  /**
+   * What a function and its node can do, together: some nodes announce it with the function, some
+   * with the node.
+   */
   #capabilitiesOf(fn: ListedFunction): readonly string[] {
     const { nodeId, ownNode, source } = this.#context
     const node = fn.node_id === nodeId() ? ownNode() : source.node(fn.node_id)
@@ -207,7 +217,10 @@ function announcedFunction(entry: FunctionEntry): ListedFunction {
   }
 }
 
-/** An item of a listing. @param spec undefined: not known */
+/**
+ * An item of a listing.
+ * @param spec undefined: not known
+ */
 export function itemOf(
   fn: ListedFunction,
   withSpec: boolean,

@@ -13,7 +13,10 @@ import {
 import { hasAll } from './query-context.ts'
 
 export interface IngressQuery {
-  /** Nodes that are visible that far go first; all others only where they are not asked for strictly. */
+  /**
+   * Nodes that are visible that far go first; all others only where they are not asked for
+   * strictly.
+   */
   readonly scope: Scope | undefined
   /** No node at all rather than one that is not visible so far. */
   readonly isStrict: boolean
@@ -33,7 +36,11 @@ export interface Ingress {
   readonly reason?: 'strict_scope_no_match' | 'no_nodes_after_filters'
 }
 
-/** @param scope of the query the ways in go with: a preference, where the request names no scope for them. @throws QueryError */
+/**
+ * @param scope of the query the ways in go with: a preference, where the request names no scope for
+ *   them.
+ * @throws QueryError
+ */
 export function ingressQuery(request: QueryFields, scope: Scope | undefined): IngressQuery {
   const explicit = queryScope(request.ingress_scope)
   const limit = queryText(request.ingress_limit) === '' ? Number.NaN : Number(request.ingress_limit)
@@ -46,7 +53,10 @@ export function ingressQuery(request: QueryFields, scope: Scope | undefined): In
   }
 }
 
-/** @param nodes of the cluster. @param urlsOf by which a node can be reached; none for one that is gone */
+/**
+ * @param nodes of the cluster.
+ * @param urlsOf by which a node can be reached; none for one that is gone
+ */
 export function ingressOf(
   nodes: readonly NodeEntry[],
   urlsOf: (nodeId: string) => readonly string[],

@@ -1,10 +1,14 @@
 /**
- * A list in order from one question to the next. To sort a hundred thousand entries for each page of a listing would stop the node for
- * most of a second; to see that nothing has changed takes less than a millisecond, to sort in what came some ten.
+ * A list in order from one question to the next. To sort a hundred thousand entries for each page
+ * of a listing would stop the node for most of a second; to see that nothing has changed takes less
+ * than a millisecond, to sort in what came some ten.
  */
 export type KeptOrder<T> = (current: readonly T[]) => readonly T[]
 
-/** Holds the list of the last question. @param compare must not change its mind about two items */
+/**
+ * Holds the list of the last question.
+ * @param compare must not change its mind about two items
+ */
 export function keepInOrder<T>(compare: (a: T, b: T) => number): KeptOrder<T> {
   let last: readonly T[] = []
   let sorted: readonly T[] = []

@@ -1,6 +1,6 @@
 /**
- * What is answered about namespaces and their rules: `namespace_status`, `namespace_policy_validate`, `_apply`, `_export`, `_audit`, and
- * `discovery_access_audit`.
+ * What is answered about namespaces and their rules: `namespace_status`,
+ * `namespace_policy_validate`, `_apply`, `_export`, `_audit`, and `discovery_access_audit`.
  */
 
 import { createAuditTrail, readRules, type Visibility } from '../../../authorization/index.ts'
@@ -81,7 +81,10 @@ export class Namespaces {
     return this.replaceRules(request, actorOf(request, caller))
   }
 
-  /** @returns how many rules there would be. @throws Error naming what is wrong with them */
+  /**
+   * @returns how many rules there would be.
+   * @throws Error naming what is wrong with them
+   */
   readonly checkRules = ({ rules }: QueryFields): number => {
     if (rules === undefined) return this.#deps.visibility.policy.rules.length
     const { given, problems } = readRules(rules)
@@ -89,7 +92,10 @@ export class Namespaces {
     return given
   }
 
-  /** What is left out of the request stays as it is. @param actor whoever is allowed to do it */
+  /**
+   * What is left out of the request stays as it is.
+   * @param actor whoever is allowed to do it
+   */
   readonly replaceRules = (request: QueryFields, actor: string): object | Promise<object> => {
     const { log, onApplied, visibility } = this.#deps
     const { policy } = visibility

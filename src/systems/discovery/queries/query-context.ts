@@ -1,4 +1,7 @@
-/** What all queries have in common: where they read, who asks, how far to look, and whether the namespace asked for is open to them. */
+/**
+ * What all queries have in common: where they read, who asks, how far to look, and whether the
+ * namespace asked for is open to them.
+ */
 
 import type { Viewer, Visibility } from '../../../authorization/index.ts'
 import { type Clock, parseConstraint, type VersionConstraint } from '../../../base/index.ts'
@@ -43,7 +46,8 @@ export interface Question {
 /**
  * @param command as the audit names it
  * @param budget whose calls it counts among. Default: its own
- * @param name of the one thing asked for, if it is; where that is hidden, the denial is put on record as for a namespace
+ * @param name of the one thing asked for, if it is; where that is hidden, the denial is put on
+ *   record as for a namespace
  * @param namespaceField of the request
  * @throws RpcError 429, QueryError for a namespace, name or tenant that is too long
  */
@@ -66,7 +70,8 @@ export function openQuestion(
   const viewer = viewers.of(caller, request)
   const namespace = queryName(request, namespaceField)
   access.admit(budget, viewer, namespace, caller)
-  // Blanks around a name are no way around its rule: the topics of a namespace are named without them.
+  // Blanks around a name are no way around its rule: the topics of a namespace are named without
+  // them.
   const judged = [namespace.trim(), queryName({ name }, 'name')].filter((asked) => asked !== '')
   return {
     viewer,

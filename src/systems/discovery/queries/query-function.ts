@@ -1,4 +1,7 @@
-/** The functions of discovery. Each is asked with one optional object, whose fields keyword arguments override. */
+/**
+ * The functions of discovery. Each is asked with one optional object, whose fields keyword
+ * arguments override.
+ */
 import { requestFunction } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { Command } from './query-context.ts'

@@ -91,7 +91,10 @@ export class SummaryQueries {
     return openQuestion(this.#context, { command, name }, request, caller)
   }
 
-  /** From summaries of other clusters, where that is asked for and followed, else from what the catalog holds. */
+  /**
+   * From summaries of other clusters, where that is asked for and followed, else from what the
+   * catalog holds.
+   */
   #summaries({ viewer, namespace }: Question, area: Area, serviceId: string): ServiceSummary[] {
     const { host, store, summariesOf } = this.#deps
     const { source, visibility } = this.#context

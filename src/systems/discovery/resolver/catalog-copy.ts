@@ -1,8 +1,10 @@
 /**
- * A resolver's catalog: a copy of the fabric's that follows its changes, narrowed to the namespaces the operator wants.
+ * A resolver's catalog: a copy of the fabric's that follows its changes, narrowed to the namespaces
+ * the operator wants.
  *
- * Entries live as long as they do in the fabric: those of a node known by its beats while it beats, the others by their own time stamps.
- * What has no namespace (nodes, caches) is always followed. The copy holds at most what the fabric's catalog holds, which has a bound.
+ * Entries live as long as they do in the fabric: those of a node known by its beats while it beats,
+ * the others by their own time stamps. What has no namespace (nodes, caches) is always followed.
+ * The copy holds at most what the fabric's catalog holds, which has a bound.
  */
 
 import { literalPrefix, summaryOfEntry } from '../../../authorization/index.ts'
@@ -214,7 +216,10 @@ function namespacesOf({ entry, kind }: AnyEntry): readonly string[] | undefined 
   }
 }
 
-/** Where an entry stands in its table. Nodes are looked up by their id alone; subscriptions have ids of their own. */
+/**
+ * Where an entry stands in its table. Nodes are looked up by their id alone; subscriptions have ids
+ * of their own.
+ */
 function placeOf(kind: CatalogKind, key: CatalogKey | CatalogEntry): string {
   if (typeof key === 'string') return key
   if (kind === 'topics') return (key as { readonly subscription_id: string }).subscription_id

@@ -1,8 +1,10 @@
 /**
- * Answers to queries, kept for a while: fresh ones are given out as they are, stale ones too while a new one is worked out behind them
- * (stale-while-revalidate, RFC 5861), and an empty answer counts as one.
+ * Answers to queries, kept for a while: fresh ones are given out as they are, stale ones too while
+ * a new one is worked out behind them (stale-while-revalidate, RFC 5861), and an empty answer
+ * counts as one.
  *
- * A change of what is queried makes every answer stale at once. The key must name all that an answer depends on, the viewer included.
+ * A change of what is queried makes every answer stale at once. The key must name all that an
+ * answer depends on, the viewer included.
  */
 import type { Env } from '../../../base/index.ts'
 import { KEPT_ITEMS_MAX } from '../constants.ts'
@@ -65,7 +67,8 @@ export class QueryCache {
   }
 
   /**
-   * Works an answer out now, or later too: what computes it must not hold on to the time of the question.
+   * Works an answer out now, or later too: what computes it must not hold on to the time of the
+   * question.
    * @param kind `catalog` for `catalog_query`, `cluster_map` for `cluster_map_v2`
    * @param query equal for queries that have equal answers, the viewer's part in it included
    */

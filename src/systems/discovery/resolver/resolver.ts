@@ -1,6 +1,7 @@
 /**
- * Resolver mode: queries are answered from a copy of the catalog, and their answers are kept for a while. A node that serves many
- * discovery queries reads neither the catalog for each of them nor works out again what has not changed.
+ * Resolver mode: queries are answered from a copy of the catalog, and their answers are kept for a
+ * while. A node that serves many discovery queries reads neither the catalog for each of them nor
+ * works out again what has not changed.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'

@@ -1,12 +1,14 @@
 /**
- * The stream of changes of this node's catalog, for subscribers of this node: each change as one message, and again in parts under the namespaces it
- * concerns. Nothing is published to a topic without subscribers, nor for a change that only renews a lifetime.
+ * The stream of changes of this node's catalog, for subscribers of this node: each change as one
+ * message, and again in parts under the namespaces it concerns. Nothing is published to a topic
+ * without subscribers, nor for a change that only renews a lifetime.
  *
- * Of a change that concerns several namespaces, each gets its own part: the whole under each of them would be as large as its square, some
- * gigabytes when a node with a thousand namespaces joins.
+ * Of a change that concerns several namespaces, each gets its own part: the whole under each of
+ * them would be as large as its square, some gigabytes when a node with a thousand namespaces
+ * joins.
  *
- * Subscriptions to discovery's own topics are left out: following the stream would be a change, and every stream would show
- * everybody else's following it.
+ * Subscriptions to discovery's own topics are left out: following the stream would be a change, and
+ * every stream would show everybody else's following it.
  */
 
 import { literalPrefix } from '../../../authorization/index.ts'
@@ -48,7 +50,10 @@ export function startDeltaStream(
   catalog: Pick<Catalog, 'observe' | 'list'>,
 ): Cancel {
   const { clusterId, name: publisher } = settings
-  /** Subscriptions that are left out: their removal names nothing but the id. As many as the catalog has. */
+  /**
+   * Subscriptions that are left out: their removal names nothing but the id. As many as the catalog
+   * has.
+   */
   const unspoken = new Set(catalog.list('topics').filter(isOwnTopic).map(idOf))
 
   function shown(delta: CatalogDelta): CatalogDelta {
@@ -125,7 +130,10 @@ function partsOf(
   return parts
 }
 
-/** Puts what a delta has into the parts of its namespaces. Nodes and caches belong to none. @param partOf undefined: not asked for */
+/**
+ * Puts what a delta has into the parts of its namespaces. Nodes and caches belong to none.
+ * @param partOf undefined: not asked for
+ */
 function share(delta: CatalogDelta, partOf: (namespace: string) => DeltaDraft | undefined): void {
   const of = (namespace: string) => (namespace === '' ? undefined : partOf(namespace))
   const named = (name: string) => of(namespaceOf(name) || name)

@@ -1,6 +1,7 @@
 /**
- * The namespace policy on discovery's own topics: each subscriber is shown of a message what it may see, whoever published it. Without this
- * a subscription to `mpreg.discovery.#` would show every namespace the queries hide.
+ * The namespace policy on discovery's own topics: each subscriber is shown of a message what it may
+ * see, whoever published it. Without this a subscription to `mpreg.discovery.#` would show every
+ * namespace the queries hide.
  */
 
 import type { NamespacePolicy, Viewer } from '../../../authorization/index.ts'
@@ -39,7 +40,10 @@ interface Judged {
 export class StreamGuard {
   readonly #clock: Pick<Clock, 'wall'>
   readonly #policy: NamespacePolicy
-  /** A message goes to many subscribers, most of whom see the same of it: only the last one is remembered, and read once. */
+  /**
+   * A message goes to many subscribers, most of whom see the same of it: only the last one is
+   * remembered, and read once.
+   */
   #last: Judged | undefined
 
   constructor(clock: Pick<Clock, 'wall'>, policy: NamespacePolicy) {
@@ -137,7 +141,10 @@ function isUnder(base: string, topic: string): boolean {
   return topic === base || topic.startsWith(`${base}.`)
 }
 
-/** Without what a viewer may not see. Of what was removed the delta has names only; of a subscription an id, which says nothing. */
+/**
+ * Without what a viewer may not see. Of what was removed the delta has names only; of a
+ * subscription an id, which says nothing.
+ */
 function visible(delta: CatalogDelta, sees: Sees): CatalogDelta {
   const isSeen = (kind: CatalogKind) => (entry: CatalogEntry) =>
     governedNames(kind, entry).every(sees)

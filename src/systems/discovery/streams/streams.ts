@@ -1,6 +1,6 @@
 /**
- * What a node publishes of discovery and follows of others: the stream of its catalog's changes, summaries of services, those of other
- * clusters, and a resolver where the settings ask for one.
+ * What a node publishes of discovery and follows of others: the stream of its catalog's changes,
+ * summaries of services, those of other clusters, and a resolver where the settings ask for one.
  */
 
 import { exportDenial } from '../../../authorization/index.ts'

@@ -1,4 +1,7 @@
-/** Lines that say how summaries came about, and the ways into a cluster: of MPREG_DEBUG_DISCOVERY_SUMMARY and MPREG_DEBUG_SUMMARY_INGRESS. */
+/**
+ * Lines that say how summaries came about, and the ways into a cluster: of
+ * MPREG_DEBUG_DISCOVERY_SUMMARY and MPREG_DEBUG_SUMMARY_INGRESS.
+ */
 import type { SystemHost } from '../../contract/index.ts'
 
 /** @param action made only where the channel is on */

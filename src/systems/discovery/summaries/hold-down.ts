@@ -1,9 +1,9 @@
 /**
- * Hold-down (as in routing protocols): what is exported of a namespace changes at most once in a while, so that a service that comes and
- * goes does not make every other cluster follow.
+ * Hold-down (as in routing protocols): what is exported of a namespace changes at most once in a
+ * while, so that a service that comes and goes does not make every other cluster follow.
  *
- * What a namespace says is compared without its time stamps. A change within the hold-down time is put off: until then the set that was
- * accepted last goes out again, with fresh times.
+ * What a namespace says is compared without its time stamps. A change within the hold-down time is
+ * put off: until then the set that was accepted last goes out again, with fresh times.
  */
 import { compareCodePoints, type ServiceSummary } from '../../../wire/index.ts'
 
@@ -35,7 +35,10 @@ export class HoldDown {
     return [...this.#accepted.keys()]
   }
 
-  /** @param current what there is to say of a namespace; not empty. @param now Unix seconds */
+  /**
+   * @param current what there is to say of a namespace; not empty.
+   * @param now Unix seconds
+   */
   decide(namespace: string, current: readonly ServiceSummary[], now: number): HoldDownDecision {
     const said = whatIsSaid(current)
     const last = this.#accepted.get(namespace)
@@ -50,7 +53,10 @@ export class HoldDown {
     return { verdict: last === undefined ? 'new' : 'changed', summaries: current, gone }
   }
 
-  /** Ends a namespace. @returns what was accepted last */
+  /**
+   * Ends a namespace.
+   * @returns what was accepted last
+   */
   forget(namespace: string): readonly ServiceSummary[] {
     const last = this.#accepted.get(namespace)?.summaries ?? []
     this.#accepted.delete(namespace)
@@ -66,7 +72,10 @@ function serviceOf({ service_id, source_cluster }: ServiceSummary): string {
   return JSON.stringify([service_id, source_cluster])
 }
 
-/** One line for each service: all of a summary that matters to its readers, times and lifetimes left out. */
+/**
+ * One line for each service: all of a summary that matters to its readers, times and lifetimes left
+ * out.
+ */
 function whatIsSaid(summaries: readonly ServiceSummary[]): string {
   const lines = summaries.map((summary) =>
     [

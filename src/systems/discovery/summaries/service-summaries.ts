@@ -1,8 +1,10 @@
 /**
- * Service summaries, worked out from what the catalog holds: one for each function and cluster, without the functions nodes have by themselves.
+ * Service summaries, worked out from what the catalog holds: one for each function and cluster,
+ * without the functions nodes have by themselves.
  *
- * Regions are those of the hosting nodes. Health and latency are this node's own view of them: what failure detection and their last status
- * say, and the round trips it has measured. What it has no word of counts as healthy, since an entry whose node is gone leaves the catalog.
+ * Regions are those of the hosting nodes. Health and latency are this node's own view of them: what
+ * failure detection and their last status say, and the round trips it has measured. What it has no
+ * word of counts as healthy, since an entry whose node is gone leaves the catalog.
  */
 import type { Settings } from '../../../settings/index.ts'
 import {
@@ -41,7 +43,10 @@ export interface SummaryInit {
   policyVersion(namespace: string): string | undefined
 }
 
-/** @param functions only those that may be shown. @param scope of the summaries; undefined: they name none */
+/**
+ * @param functions only those that may be shown.
+ * @param scope of the summaries; undefined: they name none
+ */
 export type SummariesOf = (
   functions: readonly FunctionEntry[],
   scope: Scope | undefined,
@@ -89,13 +94,20 @@ export function summaryNamespace(functionName: string): string {
   return namespaceOf(functionName) || functionName
 }
 
-/** Healthy when all are up, critical when none is. @internal */
+/**
+ * Healthy when all are up, critical when none is.
+ * @internal
+ */
 export function healthBand(hosts: readonly NodeHealth[]): HealthBand {
   if (hosts.every((health) => health === 'up')) return 'healthy'
   return hosts.every((health) => health === 'down') ? 'critical' : 'degraded'
 }
 
-/** Bounds of the series 1, 2, 5, 10, 20 …: a band that moved with every measurement would be a change every time it is exported. @internal */
+/**
+ * Bounds of the series 1, 2, 5, 10, 20 …: a band that moved with every measurement would be a
+ * change every time it is exported.
+ * @internal
+ */
 export function latencyBand(
   roundTrips: readonly (number | undefined)[],
 ): readonly [number, number] {

@@ -1,8 +1,8 @@
 /**
  * The latest summaries published here, for those who subscribe later.
  *
- * They replace what the general backlog would keep of these topics: summaries come round again and again, so a long history of them says
- * nothing more than the last few.
+ * They replace what the general backlog would keep of these topics: summaries come round again and
+ * again, so a long history of them says nothing more than the last few.
  */
 import { type Clock, TopicTrie } from '../../../base/index.ts'
 import type { Message, TopicPattern } from '../../../wire/index.ts'
@@ -14,7 +14,10 @@ export class StoreForward {
   /** In order of arrival, which their age counts from: the clocks of others may be wrong. */
   #kept: { readonly message: Message; readonly arrivedMs: number }[] = []
 
-  /** @param windowSeconds 0 or less: nothing is kept. @param messagesMax 0: nothing is kept */
+  /**
+   * @param windowSeconds 0 or less: nothing is kept.
+   * @param messagesMax 0: nothing is kept
+   */
   constructor(clock: Pick<Clock, 'monotonic'>, windowSeconds: number, messagesMax: number) {
     this.#clock = clock
     this.#windowSeconds = windowSeconds
@@ -38,7 +41,10 @@ export class StoreForward {
     )
   }
 
-  /** What a subscription missed, oldest first. @param backlogSeconds how far back; 0: as far as there is something */
+  /**
+   * What a subscription missed, oldest first.
+   * @param backlogSeconds how far back; 0: as far as there is something
+   */
   replay(patterns: readonly TopicPattern[], backlogSeconds: number): Message[] {
     if (this.#kept.length === 0) return []
     const wildcards = new TopicTrie<true>()

@@ -1,10 +1,11 @@
 /**
  * Export of service summaries: what a cluster announces of its services, round by round.
  *
- * Each round publishes all summaries in one message, which renews the lifetime of those that have not changed. A namespace also gets a
- * message of its own while a subscriber follows only that namespace, when it changed, and otherwise often enough for late subscribers. A
- * service that is gone is withdrawn by a summary without endpoints that expires at once: readers replace older summaries by newer ones, and
- * have no other way to remove one.
+ * Each round publishes all summaries in one message, which renews the lifetime of those that have
+ * not changed. A namespace also gets a message of its own while a subscriber follows only that
+ * namespace, when it changed, and otherwise often enough for late subscribers. A service that is
+ * gone is withdrawn by a summary without endpoints that expires at once: readers replace older
+ * summaries by newer ones, and have no other way to remove one.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
@@ -34,7 +35,10 @@ export interface SummaryExportDeps {
   nodeId(): string
   /** What may be exported now, to the scope of the settings. */
   summaries(): readonly ServiceSummary[]
-  /** To subscribers here and on other nodes. @param content what is in it */
+  /**
+   * To subscribers here and on other nodes.
+   * @param content what is in it
+   */
   publish(message: Message, content: Pick<SummaryMessage, 'namespaces' | 'summaries'>): void
   readonly storeForward: StoreForward
   /** Whether a topic has a subscription that does not cover the topic of everything. */
@@ -55,7 +59,10 @@ export interface NamespaceExport {
 export class SummaryExport {
   readonly #deps: SummaryExportDeps
   readonly #holdDown: HoldDown
-  /** A namespace that has not changed for so long is exported again: before its summaries end, and before it leaves the store. */
+  /**
+   * A namespace that has not changed for so long is exported again: before its summaries end, and
+   * before it leaves the store.
+   */
   readonly #repeatSeconds: number
   /** When a namespace last had a message of its own, Unix seconds. */
   readonly #announcedAt = new Map<string, number>()
@@ -204,7 +211,10 @@ export class SummaryExport {
     return Map.groupBy(wanted, ({ namespace }) => namespace)
   }
 
-  /** Figures of what is exported no more make room for others, those of the same round do not: they would take turns for ever. */
+  /**
+   * Figures of what is exported no more make room for others, those of the same round do not: they
+   * would take turns for ever.
+   */
   #count(
     namespace: string,
     summaries: number,

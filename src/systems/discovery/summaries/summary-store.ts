@@ -1,11 +1,13 @@
 /**
  * Summaries that nodes of this and other clusters have published, as far as they are still good.
  *
- * One for each namespace, service, source cluster and scope: several nodes of a cluster say the same, and of what they say the latest
- * counts. Messages are believed as they come; who may publish on these topics is decided where they are published.
+ * One for each namespace, service, source cluster and scope: several nodes of a cluster say the
+ * same, and of what they say the latest counts. Messages are believed as they come; who may publish
+ * on these topics is decided where they are published.
  *
- * Clocks of other clusters may be wrong, by hours: a lifetime is counted from when a message comes, less how old it says the summary was when
- * it was published. Among nodes that announce the same service, the one whose clock is furthest ahead counts as long as it announces it.
+ * Clocks of other clusters may be wrong, by hours: a lifetime is counted from when a message comes,
+ * less how old it says the summary was when it was published. Among nodes that announce the same
+ * service, the one whose clock is furthest ahead counts as long as it announces it.
  */
 import type { Clock } from '../../../base/index.ts'
 import {
@@ -65,7 +67,9 @@ export class SummaryStore {
     this.#options = options
   }
 
-  /** Takes in a message of the summary topics; undefined when it can not be read or is not followed. */
+  /**
+   * Takes in a message of the summary topics; undefined when it can not be read or is not followed.
+   */
   receive(published: Message): SummaryReception | undefined {
     let message: SummaryMessage
     try {

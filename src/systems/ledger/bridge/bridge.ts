@@ -1,7 +1,9 @@
 /**
- * Ledger-backed queues of several hubs, joined: each hub has a queue and a chain of its own, and one organisation decides on policies for all of them.
+ * Ledger-backed queues of several hubs, joined: each hub has a queue and a chain of its own, and
+ * one organisation decides on policies for all of them.
  *
- * All of it is in one process. `deliver` carries messages to where the other hub is: by a queue of the fabric, or by a call.
+ * All of it is in one process. `deliver` carries messages to where the other hub is: by a queue of
+ * the fabric, or by a call.
  */
 import { describeThrown, type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
 import { createGenesis } from '../chain/block.ts'
@@ -14,7 +16,10 @@ import type { PolicySpec, QueueGovernance } from '../queue/queue-governance.ts'
 import { coordinatorOf, type FederationRoute, type QueueHub, routeBetween } from './hub-path.ts'
 
 export interface BridgeOptions {
-  /** Carries a message to its destination; rejects if that failed. Default: messages wait in the queue of the hub that sends them. */
+  /**
+   * Carries a message to its destination; rejects if that failed. Default: messages wait in the
+   * queue of the hub that sends them.
+   */
   readonly deliver?: ((message: QueueMessage, route: FederationRoute) => Promise<void>) | undefined
   /** Where the chain of a hub is kept. Default: it ends with the process. */
   readonly ledgerOf?: ((hub: QueueHub) => Promise<Ledger>) | undefined
@@ -57,9 +62,15 @@ export interface QueueBridge {
   integrate(hub: QueueHub): Promise<LedgerQueue>
   /** @returns whether there is a way, and the message went it; the log says why not */
   send(senderHub: string, message: QueueMessageInit, destinationHub: string): Promise<boolean>
-  /** @returns the id of the proposal. @throws DaoError, LedgerQueueError (by way of the promise) */
+  /**
+   * @returns the id of the proposal.
+   * @throws DaoError, LedgerQueueError (by way of the promise)
+   */
   proposeGlobalPolicy(proposerId: string, spec: PolicySpec): Promise<string>
-  /** Puts in force at all hubs what has passed. @throws LedgerQueueError (by way of the promise) */
+  /**
+   * Puts in force at all hubs what has passed.
+   * @throws LedgerQueueError (by way of the promise)
+   */
   executeGlobalPolicy(proposalId: string): Promise<QueuePolicy>
   status(): BridgeStatus
 }
@@ -206,7 +217,8 @@ class HubBridge implements QueueBridge {
       if (way.cross_region) await this.#coordinate(wrapped, hub, destination)
       latencyMs = await this.#carry(wrapped, way)
     } finally {
-      // Also one that did not arrive: whoever sends it hears that, and nobody else takes it from here.
+      // Also one that did not arrive: whoever sends it hears that, and nobody else takes it from
+      // here.
       if (this.#options.deliver !== undefined) queue.withdraw(wrapped.message_id)
     }
     if (this.#log.debugOn)
@@ -240,7 +252,10 @@ class HubBridge implements QueueBridge {
     if (this.#options.deliver !== undefined) queue.withdraw(copy.message_id)
   }
 
-  /** Measured where messages are carried. @returns its duration */
+  /**
+   * Measured where messages are carried.
+   * @returns its duration
+   */
   async #carry(message: QueueMessage, route: FederationRoute): Promise<number | undefined> {
     const { deliver } = this.#options
     if (deliver === undefined) return undefined

@@ -1,4 +1,7 @@
-/** The way of a message over the hubs that are there: within a region directly, and between regions by way of their coordinators. */
+/**
+ * The way of a message over the hubs that are there: within a region directly, and between regions
+ * by way of their coordinators.
+ */
 import type { QueueMessage, QueuePriority } from '../queue/message.ts'
 
 export type HubTier = 'local' | 'regional' | 'global'

@@ -1,8 +1,9 @@
 /**
  * The blocks that chains share, each of which knows how many of them are its own.
  *
- * A chain that takes another way after some block goes on in a log of its own, which has the blocks before from the other one. So leaving a chain
- * takes the same time at any height, and a node with a full disk leaves one with each record that it can not store.
+ * A chain that takes another way after some block goes on in a log of its own, which has the blocks
+ * before from the other one. So leaving a chain takes the same time at any height, and a node with
+ * a full disk leaves one with each record that it can not store.
  */
 import type { Block } from './block.ts'
 

@@ -1,8 +1,10 @@
 /**
  * Blocks: transactions that belong together, tied to those before them by a hash.
  *
- * `block_hash` is that of the Python implementation. It covers the block before, the transactions and the time, but neither height, miner, difficulty and
- * clock nor who signed. A sealed chain therefore has a second one in each block, `header_hash`, which covers all of it; other implementations skip it.
+ * `block_hash` is that of the Python implementation. It covers the block before, the transactions
+ * and the time, but neither height, miner, difficulty and clock nor who signed. A sealed chain
+ * therefore has a second one in each block, `header_hash`, which covers all of it; other
+ * implementations skip it.
  */
 import {
   type Env,
@@ -68,7 +70,10 @@ const STEP_SECONDS = 1e-6
 
 type World = Pick<Env, 'clock' | 'random'>
 
-/** The first block of a chain. @throws BlockError */
+/**
+ * The first block of a chain.
+ * @throws BlockError
+ */
 export function createGenesis(
   { clock, random }: World,
   { isSealed = false, ...given }: GenesisInit,
@@ -88,7 +93,10 @@ export function createGenesis(
   return isSealed ? { ...block, header_hash: headerHash(block, '') } : block
 }
 
-/** The block after `previous`, sealed if that is. @throws BlockError */
+/**
+ * The block after `previous`, sealed if that is.
+ * @throws BlockError
+ */
 export function nextBlock({ clock, random }: World, previous: Block, init: NextBlockInit): Block {
   const { difficulty = previous.difficulty, miner, nonce = 0, transactions = [] } = init
   const latest = transactions.reduce((time, { timestamp }) => Math.max(time, timestamp), 0)
@@ -127,7 +135,8 @@ export function blockInconsistency(block: Block): string | undefined {
 }
 
 /**
- * Why a block that was made or read here can not follow `previous` at the time `now`; undefined: it can.
+ * Why a block that was made or read here can not follow `previous` at the time `now`; undefined: it
+ * can.
  * @param previous undefined: it is the first one
  */
 export function blockProblem(
@@ -144,7 +153,10 @@ export function blockProblem(
   )
 }
 
-/** That a transaction is in a block, for those who know only the block's Merkle root. @throws RangeError */
+/**
+ * That a transaction is in a block, for those who know only the block's Merkle root.
+ * @throws RangeError
+ */
 export function transactionProof(block: Block, index: number): MerkleProof {
   return treeOf(block.transactions).proof(index)
 }
@@ -210,7 +222,10 @@ function rootProblem(root: string, given: string): string {
 
 type BlockParts = Omit<Block, 'block_hash' | 'merkle_root'>
 
-/** Members in the order of the JSON form. @throws BlockError */
+/**
+ * Members in the order of the JSON form.
+ * @throws BlockError
+ */
 function blockOf(given: BlockParts, time: Timed): Block {
   const block = {
     block_id: given.block_id,

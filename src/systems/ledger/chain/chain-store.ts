@@ -16,7 +16,9 @@ import { createSignatureChecks } from './signature-checks.ts'
 import { spacedJson } from './text.ts'
 import type { CheckSignature } from './transaction.ts'
 
-/** Blocks that are read at once. To check them takes milliseconds, and then others get their turn. */
+/**
+ * Blocks that are read at once. To check them takes milliseconds, and then others get their turn.
+ */
 const PAGE = 100
 
 export function chainRow({ consensus, crypto, genesis, id }: Chain): ChainRow {
@@ -41,7 +43,10 @@ export interface LoadOptions {
   /** Unix seconds: the first block may not be from the future. */
   readonly now: number
   readonly rules?: ChainRules
-  /** Nobody else writes there: signatures were checked before they were stored, and the seals show that they are the same. */
+  /**
+   * Nobody else writes there: signatures were checked before they were stored, and the seals show
+   * that they are the same.
+   */
   readonly isOwn?: boolean
 }
 
@@ -90,7 +95,10 @@ export function configOf({ chain_id: id, consensus_config, crypto_config }: Chai
   }
 }
 
-/** The blocks that are stored from a height on. The next ones are read while somebody works on these. */
+/**
+ * The blocks that are stored from a height on. The next ones are read while somebody works on
+ * these.
+ */
 export async function* storedBlocks(
   rows: Pick<ChainRows, 'read'>,
   id: string,
@@ -168,7 +176,10 @@ export function memoryRows(chain: Chain): Pick<ChainRows, 'chains' | 'read'> {
   }
 }
 
-/** Chains in the storage of a node that has no files: one log each, whose state is what the chain says of itself. */
+/**
+ * Chains in the storage of a node that has no files: one log each, whose state is what the chain
+ * says of itself.
+ */
 export function chainLogs({ logs }: NodeStorage, id: string): ChainRows {
   const log = `ledger/${id}`
   const texts = (blocks: readonly BlockRow[]) => blocks.map((block) => JSON.stringify(block))

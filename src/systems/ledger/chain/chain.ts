@@ -28,11 +28,17 @@ import { fieldsOf } from './record-text.ts'
 import { spacedJson, timeText } from './text.ts'
 import type { CheckSignature, Transaction, TransactionRules } from './transaction.ts'
 
-/** What those who hold a chain ask of it besides. It is not part of the chain: others may ask for less. */
+/**
+ * What those who hold a chain ask of it besides. It is not part of the chain: others may ask for
+ * less.
+ */
 export interface ChainRules {
   /** The public key of each sender that is known. */
   readonly keys?: Readonly<Record<string, string>>
-  /** Who may make blocks; default: anybody. Blocks are not signed, so this is no protection against those who lie about their name. */
+  /**
+   * Who may make blocks; default: anybody. Blocks are not signed, so this is no protection against
+   * those who lie about their name.
+   */
   readonly authorities?: readonly string[]
 }
 
@@ -56,7 +62,10 @@ export interface ChainSummary {
   readonly consensus_type: string
 }
 
-/** The difficulty of a block counts up to this when chains compete: it costs nothing, and no hash covers it. */
+/**
+ * The difficulty of a block counts up to this when chains compete: it costs nothing, and no hash
+ * covers it.
+ */
 const WORK_COUNTED_MAX = 100
 const DIFFICULTY_MAX = 100
 
@@ -145,7 +154,10 @@ export class Chain {
     return this.restoreDecoded(decodeBlockAt(this.height + 1, given))
   }
 
-  /** The same for one that was read here. @throws BlockError */
+  /**
+   * The same for one that was read here.
+   * @throws BlockError
+   */
   restoreDecoded(block: Block, checkSignature?: CheckSignature): Chain {
     return this.#with(block, 'Invalid block', this.#problem(block, block.timestamp, checkSignature))
   }
@@ -185,7 +197,8 @@ export class Chain {
 
   /**
    * The blocks of another chain, under the id, the configuration and the rules of this one.
-   * @throws ChainError when it has another origin, BlockError for the first block that breaks a rule of this one
+   * @throws ChainError when it has another origin, BlockError for the first block that breaks a
+   *   rule of this one
    */
   following(other: Chain): Chain {
     const isSame = (one: Block | undefined, another: Block | undefined) =>
@@ -201,7 +214,10 @@ export class Chain {
     return chain
   }
 
-  /** The chain up to a block, to go on from there in another way. @throws ChainError */
+  /**
+   * The chain up to a block, to go on from there in another way.
+   * @throws ChainError
+   */
   fork(blockHash: string): Chain {
     const block = this.withHash(blockHash)
     if (block === undefined) throw new ChainError(`Block ${blockHash} not found`)
@@ -234,7 +250,10 @@ export class Chain {
     }
   }
 
-  /** Whether another chain of the same origin has more behind it: more work, or as much and a later last block. */
+  /**
+   * Whether another chain of the same origin has more behind it: more work, or as much and a later
+   * last block.
+   */
   isSurpassedBy(other: Chain): boolean {
     if (other.genesis.block_hash !== this.genesis.block_hash) return false
     const more = other.#totals.countedWork - this.#totals.countedWork
@@ -246,7 +265,8 @@ export class Chain {
 const signedAsItIs: CheckSignature = () => undefined
 
 /**
- * Why a block breaks a rule of its chain that does not follow from the block before it; undefined: it breaks none.
+ * Why a block breaks a rule of its chain that does not follow from the block before it; undefined:
+ * it breaks none.
  * @param heightOf the block of a transaction that the chain has already
  */
 export function ruleProblem(
@@ -272,7 +292,10 @@ export function ruleProblem(
   return undefined
 }
 
-/** A chain of one block. @throws ChainError, BlockError */
+/**
+ * A chain of one block.
+ * @throws ChainError, BlockError
+ */
 export function createChain(
   env: Pick<Env, 'clock' | 'random'>,
   init: Omit<ChainInit, 'genesis'> & { readonly genesis?: Block } = {},
@@ -302,7 +325,10 @@ export function begun(
   )
 }
 
-/** The chain with one more block. @throws BlockError */
+/**
+ * The chain with one more block.
+ * @throws BlockError
+ */
 export function extended(
   env: Pick<Env, 'clock' | 'random'>,
   chain: Chain,
@@ -345,7 +371,10 @@ export function decodeChain(given: unknown, now: number, rules: ChainRules = {})
   return blocks.reduce<Chain>((held, block) => held.restore(block), chain)
 }
 
-/** A block that is to have a height. @throws BlockError */
+/**
+ * A block that is to have a height.
+ * @throws BlockError
+ */
 export function decodeBlockAt(height: number, given: unknown): Block {
   try {
     return decodeBlock(given)

@@ -1,11 +1,14 @@
-/** What a chain says of itself: how its blocks are agreed on, and how they are hashed and signed. Names and defaults are those of the JSON form. */
+/**
+ * What a chain says of itself: how its blocks are agreed on, and how they are hashed and signed.
+ * Names and defaults are those of the JSON form.
+ */
 import { isObject } from '../../../base/index.ts'
 import { ChainError } from './errors.ts'
 import { spacedJson } from './text.ts'
 
 /**
- * Only `proof_of_work` is checked: hashes begin with `0000`. The others are labels; who may make blocks is up to the `authorities` of those who hold
- * the chain.
+ * Only `proof_of_work` is checked: hashes begin with `0000`. The others are labels; who may make
+ * blocks is up to the `authorities` of those who hold the chain.
  */
 const CONSENSUS_TYPES = [
   'proof_of_authority',

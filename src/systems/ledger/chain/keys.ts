@@ -1,4 +1,7 @@
-/** Keys that sign transactions: Ed25519 (RFC 8032), in hex. Signing the same text twice gives the same signature. */
+/**
+ * Keys that sign transactions: Ed25519 (RFC 8032), in hex. Signing the same text twice gives the
+ * same signature.
+ */
 import type { Env } from '../../../base/index.ts'
 import { createEd25519 } from '../../../wire/index.ts'
 

@@ -1,7 +1,8 @@
 /**
  * Who holds a chain that grows.
  *
- * A block is checked, then it is on disk, then others see it. While one is written, more can follow it: they are stored together.
+ * A block is checked, then it is on disk, then others see it. While one is written, more can follow
+ * it: they are stored together.
  */
 import type { Env } from '../../../base/index.ts'
 import type { ChainRows } from '../../../storage/index.ts'
@@ -22,9 +23,15 @@ export interface Ledger {
    * @throws BlockError, StorageError (by way of the promise)
    */
   add(block: Block): Promise<Chain>
-  /** Makes the next block of transactions. @throws as {@link add} */
+  /**
+   * Makes the next block of transactions.
+   * @throws as {@link add}
+   */
   append(miner: string, transactions: readonly Transaction[]): Promise<Block>
-  /** Takes up the blocks of another chain of the same origin; id and rules stay. @throws ChainError, BlockError, StorageError (by way of the promise) */
+  /**
+   * Takes up the blocks of another chain of the same origin; id and rules stay.
+   * @throws ChainError, BlockError, StorageError (by way of the promise)
+   */
   replace(chain: Chain): Promise<void>
 }
 
@@ -130,7 +137,11 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
   }
 }
 
-/** A ledger with the chain that is stored under the id of `chain`, or else with this one, which is then stored. @throws ChainError, BlockError, StorageError */
+/**
+ * A ledger with the chain that is stored under the id of `chain`, or else with this one, which is
+ * then stored.
+ * @throws ChainError, BlockError, StorageError
+ */
 export async function openLedger(
   { env, rows }: LedgerDeps & { readonly rows: ChainRows },
   chain: Chain,

@@ -53,7 +53,8 @@ export function timeOf(given: unknown): Timed {
 }
 
 /**
- * Whether a time can have been written as an integer, and lost that when somebody parsed the text. The hash that came with the record shows which it was.
+ * Whether a time can have been written as an integer, and lost that when somebody parsed the text.
+ * The hash that came with the record shows which it was.
  */
 export function mayBeInteger({ is_integer_time: isInteger, timestamp }: Timed): boolean {
   return isInteger !== true && Number.isSafeInteger(timestamp)

@@ -32,7 +32,10 @@ export function createSignatureChecks() {
       height = next
       return check
     },
-    /** Resolves when at most `most` are not known yet. @throws BlockError for the first one that does not fit (by way of the promise) */
+    /**
+     * Resolves when at most `most` are not known yet.
+     * @throws BlockError for the first one that does not fit (by way of the promise)
+     */
     async settled(most: number): Promise<void> {
       const due = checks.slice(0, Math.max(0, checks.length - most))
       checks = checks.slice(due.length)

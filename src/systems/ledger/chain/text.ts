@@ -1,9 +1,10 @@
 /**
  * The texts that get hashed, signed and stored.
  *
- * They are those of the Python implementation, to the last character: a float always shows a fraction or an exponent, members keep their order, there is
- * a blank after each comma and colon, and everything outside printable ASCII is escaped. JavaScript has no floats without a fraction, so `float(1)` of the
- * wire room stands for `1.0`, and a plain `1` for `1`.
+ * They are those of the Python implementation, to the last character: a float always shows a
+ * fraction or an exponent, members keep their order, there is a blank after each comma and colon,
+ * and everything outside printable ASCII is escaped. JavaScript has no floats without a fraction,
+ * so `float(1)` of the wire room stands for `1.0`, and a plain `1` for `1`.
  */
 import crypto from 'node:crypto'
 import type { Random, Sha256 } from '../../../base/index.ts'
@@ -20,7 +21,10 @@ import {
 export interface Timed {
   /** Unix seconds. */
   readonly timestamp: number
-  /** It was written as an integer, and is hashed as one: `1700000000`. Every other time is hashed with a fraction: `1700000000.0`. */
+  /**
+   * It was written as an integer, and is hashed as one: `1700000000`. Every other time is hashed
+   * with a fraction: `1700000000.0`.
+   */
   readonly is_integer_time?: true
 }
 
@@ -33,7 +37,10 @@ export function quotedText(text: string): string {
   return isPlainText(text) ? `"${text}"` : canonicalJson(text)
 }
 
-/** JSON as Python's `json.dumps` prints it. @throws TypeError for values without a JSON form */
+/**
+ * JSON as Python's `json.dumps` prints it.
+ * @throws TypeError for values without a JSON form
+ */
 export function spacedJson(value: unknown): string {
   if (value instanceof RawJson) return spacedText(value.text.trim())
   if (Array.isArray(value)) return `[${value.map(spacedJson).join(', ')}]`

@@ -20,7 +20,9 @@ export class TransactionPool {
     this.sizeMax = sizeMax
   }
 
-  /** In a full pool the oldest one makes room. A transaction that is in it already changes nothing. */
+  /**
+   * In a full pool the oldest one makes room. A transaction that is in it already changes nothing.
+   */
   add(transaction: Transaction): TransactionPool {
     if (this.find(transaction.transaction_id)?.signature === transaction.signature) return this
     return new TransactionPool(

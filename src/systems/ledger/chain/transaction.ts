@@ -1,7 +1,8 @@
 /**
  * Transactions: who did what, when, signed with the key of whoever answers for it.
  *
- * A transaction is a plain object with the members of its JSON form; bytes are hex. Its signature covers all that it says, its hash a part.
+ * A transaction is a plain object with the members of its JSON form; bytes are hex. Its signature
+ * covers all that it says, its hash a part.
  */
 import type { Env } from '../../../base/index.ts'
 import { TransactionError } from './errors.ts'
@@ -52,8 +53,8 @@ export interface TransactionRules {
 }
 
 /**
- * Names of members with what separates them in the signed text. A name with one of these in it could make two transactions have the same text. URLs have
- * colons, so colons alone are fine.
+ * Names of members with what separates them in the signed text. A name with one of these in it
+ * could make two transactions have the same text. URLs have colons, so colons alone are fine.
  */
 const AMBIGUOUS = /:(?:fee|nonce|operation_type|payload|receiver|sender|timestamp|transaction_id)=/
 
@@ -105,7 +106,10 @@ export function payloadOf({ payload }: Pick<Transaction, 'payload'>): Uint8Array
   return Buffer.from(payload, 'hex')
 }
 
-/** What a payload says, if it is JSON. @throws SyntaxError */
+/**
+ * What a payload says, if it is JSON.
+ * @throws SyntaxError
+ */
 export function dataOf({ payload }: Pick<Transaction, 'payload'>): unknown {
   return JSON.parse(Buffer.from(payload, 'hex').toString())
 }
@@ -133,7 +137,10 @@ export function inconsistency(transaction: Transaction): string | undefined {
   return hash === transaction.hash ? undefined : `it has the hash ${hash}, not ${transaction.hash}`
 }
 
-/** What is wrong with the signature of a transaction that has one; undefined: nothing, or somebody else looks at it. */
+/**
+ * What is wrong with the signature of a transaction that has one; undefined: nothing, or somebody
+ * else looks at it.
+ */
 export type CheckSignature = (transaction: Transaction) => string | undefined
 
 const signatureProblem: CheckSignature = (transaction) =>
@@ -191,7 +198,10 @@ export function decodeTransaction(given: unknown): Transaction {
   )
 }
 
-/** Members in the order of the JSON form. @throws TransactionError */
+/**
+ * Members in the order of the JSON form.
+ * @throws TransactionError
+ */
 function transactionOf(given: Omit<Transaction, 'hash'>, time: Timed): Transaction {
   const { public_key = '', signature = '', signature_algorithm = 'ed25519' } = given
   const transaction = {

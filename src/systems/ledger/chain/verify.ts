@@ -1,4 +1,6 @@
-/** Checking a stored chain from its first block to its last, in little memory however long it is. */
+/**
+ * Checking a stored chain from its first block to its last, in little memory however long it is.
+ */
 import type { ChainRows } from '../../../storage/index.ts'
 import { type Block, blockProblem } from './block.ts'
 import { type ChainRules, ruleProblem, transactionRules } from './chain.ts'
@@ -12,7 +14,10 @@ export interface VerifyOptions {
   /** Unix seconds: the first block may not be from the future. */
   readonly now: number
   readonly rules?: ChainRules | undefined
-  /** Hash of a block that has to be there, or its first 16 digits: without one, blocks that are missing at the end can not be noticed. */
+  /**
+   * Hash of a block that has to be there, or its first 16 digits: without one, blocks that are
+   * missing at the end can not be noticed.
+   */
   readonly expected?: string | undefined
   /** Called again and again with the number of blocks that are checked. */
   readonly onProgress?: ((blocks: number) => void) | undefined
@@ -36,7 +41,10 @@ const SENDERS_NOTED_MAX = 1_000
 const PROGRESS_BLOCKS = 1_000
 const HASH_START = 16
 
-/** @throws BlockError for the first block that is not as it was made, ChainError when there is no such chain (by way of the promise) */
+/**
+ * @throws BlockError for the first block that is not as it was made, ChainError when there is no
+ *   such chain (by way of the promise)
+ */
 export async function verifyChain(
   rows: Pick<ChainRows, 'chains' | 'read'>,
   options: VerifyOptions,

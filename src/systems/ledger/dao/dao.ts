@@ -1,7 +1,9 @@
 /**
- * An organisation that votes: members make proposals, vote on them, and carry out what has passed. Each step is a block of its chain.
+ * An organisation that votes: members make proposals, vote on them, and carry out what has passed.
+ * Each step is a block of its chain.
  *
- * An organisation never changes: each operation returns another one, whose chain has one block more.
+ * An organisation never changes: each operation returns another one, whose chain has one block
+ * more.
  */
 import type { Env } from '../../../base/index.ts'
 import { float } from '../../../wire/index.ts'
@@ -208,7 +210,10 @@ export class Dao implements Organisation {
     })
   }
 
-  /** Opens a vote; the proposer pays the deposit. @throws DaoError */
+  /**
+   * Opens a vote; the proposer pays the deposit.
+   * @throws DaoError
+   */
   propose(proposerId: string, given: ProposalInit): Dao {
     const now = this.#env.clock.wall()
     const { execution_delay_seconds: delay, proposal_deposit: deposit } = this.config
@@ -283,7 +288,10 @@ export class Dao implements Organisation {
       throw new DaoError('Proposal cooldown period not satisfied')
   }
 
-  /** Votes with the power that the member has now. @throws DaoError */
+  /**
+   * Votes with the power that the member has now.
+   * @throws DaoError
+   */
   vote(voterId: string, proposalId: string, choice: VoteChoice, reason = ''): Dao {
     const now = this.#env.clock.wall()
     const voter = this.#member(voterId, `Voter ${voterId} is not a member`)
@@ -322,7 +330,10 @@ export class Dao implements Organisation {
     )
   }
 
-  /** Ends a vote whose time is over. @throws DaoError */
+  /**
+   * Ends a vote whose time is over.
+   * @throws DaoError
+   */
   finalize(proposalId: string): Dao {
     const now = this.#env.clock.wall()
     const proposal = this.#proposal(proposalId)
@@ -368,7 +379,10 @@ export class Dao implements Organisation {
     return isDue ? undefined : 'Proposal cannot be executed yet'
   }
 
-  /** Records that a member has carried out what was decided. @throws DaoError */
+  /**
+   * Records that a member has carried out what was decided.
+   * @throws DaoError
+   */
   execute(
     proposalId: string,
     executorId: string,
@@ -402,7 +416,10 @@ export class Dao implements Organisation {
     })
   }
 
-  /** How a vote stands, or ended. @throws DaoError */
+  /**
+   * How a vote stands, or ended.
+   * @throws DaoError
+   */
   result(proposalId: string): ProposalResult {
     return tally(this, this.#proposal(proposalId), this.config, this.#env.clock.wall())
   }

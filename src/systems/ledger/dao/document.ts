@@ -1,6 +1,6 @@
 /**
- * The JSON form of an organisation. It begins as that of the Python implementation, which leaves out what was proposed and voted, and can not be read back;
- * this one has all of it.
+ * The JSON form of an organisation. It begins as that of the Python implementation, which leaves
+ * out what was proposed and voted, and can not be read back; this one has all of it.
  */
 import { type Env, isObject } from '../../../base/index.ts'
 import { float, RawJson } from '../../../wire/index.ts'
@@ -118,7 +118,10 @@ export interface DecodeDaoOptions {
   readonly signer?: Signer
 }
 
-/** @param given what {@link daoJson} printed, or what that was parsed to. @throws DaoError, ChainError, BlockError */
+/**
+ * @param given what {@link daoJson} printed, or what that was parsed to.
+ * @throws DaoError, ChainError, BlockError
+ */
 export function decodeDao(
   env: Pick<Env, 'clock' | 'random'>,
   given: unknown,

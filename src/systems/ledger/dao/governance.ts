@@ -1,4 +1,7 @@
-/** An organisation that votes on a ledger others write to as well: one step after the other, and each is stored before it counts. */
+/**
+ * An organisation that votes on a ledger others write to as well: one step after the other, and
+ * each is stored before it counts.
+ */
 import { describeThrown, type Env, KeyedMutex } from '../../../base/index.ts'
 import type { Ledger } from '../chain/ledger.ts'
 import type { Dao, MemberInit, ProposalInit } from './dao.ts'

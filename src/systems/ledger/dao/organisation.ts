@@ -1,4 +1,7 @@
-/** What an organisation consists of: members, proposals and votes, by the names of their JSON form. Times are Unix seconds. */
+/**
+ * What an organisation consists of: members, proposals and votes, by the names of their JSON form.
+ * Times are Unix seconds.
+ */
 
 export const DAO_TYPES = [
   'federation_governance',
@@ -59,9 +62,15 @@ export interface DaoConfig {
   readonly proposal_cooldown_seconds: number
   /** In place of `approval_threshold`, for emergency actions. */
   readonly emergency_threshold: number
-  /** A deposit goes back to its proposer when the vote has a quorum, and to the treasury otherwise. False: it is gone, as on Python nodes. */
+  /**
+   * A deposit goes back to its proposer when the vote has a quorum, and to the treasury otherwise.
+   * False: it is gone, as on Python nodes.
+   */
   readonly returns_deposits: boolean
-  /** The quorum is a share of the power that all had when the proposal was made. False: of what they have now, as on Python nodes. */
+  /**
+   * The quorum is a share of the power that all had when the proposal was made. False: of what they
+   * have now, as on Python nodes.
+   */
   readonly keeps_total_power: boolean
 }
 

@@ -1,7 +1,9 @@
 /**
- * An organisation as its chain records it: who holds a copy of the chain can see who voted what, and counts for himself.
+ * An organisation as its chain records it: who holds a copy of the chain can see who voted what,
+ * and counts for himself.
  *
- * A chain does not record the rules of the vote, nor notes about members and proposals: whoever reads it brings the rules.
+ * A chain does not record the rules of the vote, nor notes about members and proposals: whoever
+ * reads it brings the rules.
  */
 import { type Env, isObject } from '../../../base/index.ts'
 import type { Chain } from '../chain/chain.ts'
@@ -25,7 +27,10 @@ interface Draft {
   treasury_balance: number
 }
 
-/** @param init as it was created, with its id. @throws DaoError */
+/**
+ * @param init as it was created, with its id.
+ * @throws DaoError
+ */
 export function replayDao(
   env: Pick<Env, 'clock' | 'random'>,
   chain: Chain,
@@ -41,7 +46,8 @@ export function replayDao(
     treasury_balance: 0,
   }
   for (const { miner, transactions } of chain.blocks()) {
-    // Others can put on record whatever they like, a vote of somebody else too. It is in no block of an organisation.
+    // Others can put on record whatever they like, a vote of somebody else too. It is in no block
+    // of an organisation.
     if (miner !== DAO_MINER) continue
     for (const transaction of transactions)
       if (transaction.receiver === init.id) take(transaction, draft, config)

@@ -1,4 +1,7 @@
-/** The ledger of a node for programs elsewhere: they read its blocks and check them by themselves, and send what they have signed. */
+/**
+ * The ledger of a node for programs elsewhere: they read its blocks and check them by themselves,
+ * and send what they have signed.
+ */
 
 import { RawJson } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
@@ -11,7 +14,10 @@ export interface LedgerFunctionsDeps {
   readonly clusterId: string
   readonly chain: () => Chain
   readonly publicKey: () => string
-  /** @returns the block that has it. @throws TransactionError, BlockError, StorageError (by way of the promise) */
+  /**
+   * @returns the block that has it.
+   * @throws TransactionError, BlockError, StorageError (by way of the promise)
+   */
   readonly submit: (transaction: unknown) => Promise<Block>
 }
 

@@ -16,7 +16,10 @@ export interface NodeLedger extends Ledger {
    * @throws StorageError, TransactionError for more than 1 MiB (by way of the promise)
    */
   record(data: unknown, options?: RecordOptions): Promise<Block>
-  /** An organisation that votes on this ledger. After a restart it is as the ledger has it. @throws DaoError, ChainError */
+  /**
+   * An organisation that votes on this ledger. After a restart it is as the ledger has it.
+   * @throws DaoError, ChainError
+   */
   govern(
     organisation: Omit<DaoInit, 'chain' | 'organisation' | 'signer'> & { readonly id: string },
   ): Governance

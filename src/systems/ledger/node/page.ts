@@ -1,4 +1,7 @@
-/** What the dashboard shows of ledgers. Of records it shows how many there are, and never what they say. */
+/**
+ * What the dashboard shows of ledgers. Of records it shows how many there are, and never what they
+ * say.
+ */
 import type { SystemPage } from '../../contract/index.ts'
 
 export const ledgerPage: SystemPage = {

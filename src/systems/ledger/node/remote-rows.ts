@@ -1,4 +1,7 @@
-/** The chain that another node keeps, read by calls to it. Nothing of it is believed: whoever reads it checks it. */
+/**
+ * The chain that another node keeps, read by calls to it. Nothing of it is believed: whoever reads
+ * it checks it.
+ */
 import type { BlockRow, ChainRows, StoredChain } from '../../../storage/index.ts'
 import { scanArray } from '../../../wire/index.ts'
 import { decodeBlockAt } from '../chain/chain.ts'

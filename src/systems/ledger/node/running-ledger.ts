@@ -1,4 +1,7 @@
-/** The ledger of a running node. With storage in a file it has a file of its own beside that, which Python programs can open too. */
+/**
+ * The ledger of a running node. With storage in a file it has a file of its own beside that, which
+ * Python programs can open too.
+ */
 import { dirname, join } from 'node:path'
 import { type Env, type LogScope, printable } from '../../../base/index.ts'
 import { type ChainRows, type NodeStorage, openChainFile } from '../../../storage/index.ts'

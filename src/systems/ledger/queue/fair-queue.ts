@@ -1,4 +1,7 @@
-/** A queue by priority that nobody can take for himself: who sends much waits longer, and does not get all deliveries in a row. */
+/**
+ * A queue by priority that nobody can take for himself: who sends much waits longer, and does not
+ * get all deliveries in a row.
+ */
 import type { Env } from '../../../base/index.ts'
 import { LedgerQueueError } from './errors.ts'
 import type { QueueMessage, QueuePriority } from './message.ts'
@@ -34,7 +37,10 @@ export class FairQueue {
     this.#windowStartMs = clock.monotonic()
   }
 
-  /** @returns the message with what it costs. @throws LedgerQueueError */
+  /**
+   * @returns the message with what it costs.
+   * @throws LedgerQueueError
+   */
   add(given: QueueMessage): QueueMessage {
     this.#renewWindow()
     const { sender_id: sender } = given
@@ -131,7 +137,10 @@ export class FairQueue {
     this.messages.splice(at === -1 ? this.messages.length : at, 0, message)
   }
 
-  /** The first message of somebody else, when one sender has had the last deliveries; else the first one. */
+  /**
+   * The first message of somebody else, when one sender has had the last deliveries; else the first
+   * one.
+   */
   #nextIndex(): number {
     const [head] = this.messages as [QueueMessage]
     for (const policy of this.#policies.active('prioritization')) {

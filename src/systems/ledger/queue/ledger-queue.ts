@@ -1,6 +1,6 @@
 /**
- * A queue in one process that accounts for itself: what it takes, which way it sends it, and the policies it follows are blocks of a ledger. Members vote on
- * fees, fairness and routes.
+ * A queue in one process that accounts for itself: what it takes, which way it sends it, and the
+ * policies it follows are blocks of a ledger. Members vote on fees, fairness and routes.
  */
 import { type Env, withOwnMethods } from '../../../base/index.ts'
 import { float } from '../../../wire/index.ts'
@@ -55,7 +55,10 @@ export interface LedgerQueue {
   readonly messages: readonly QueueMessage[]
   /** @throws LedgerQueueError (by way of the promise), which the ledger records too */
   submit(message: QueueMessageInit): Promise<QueueMessage>
-  /** Hands out the next message with its route; undefined: none waits. @throws LedgerQueueError (by way of the promise) */
+  /**
+   * Hands out the next message with its route; undefined: none waits.
+   * @throws LedgerQueueError (by way of the promise)
+   */
   next(): Promise<QueueMessage | undefined>
   /** Takes a message out that went another way. False: it does not wait here. */
   withdraw(messageId: string): boolean

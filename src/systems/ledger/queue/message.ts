@@ -1,5 +1,6 @@
 /**
- * Messages of ledger-backed queues, and the routes they take. They share words with the queues of the fabric, and nothing else. Times are Unix seconds.
+ * Messages of ledger-backed queues, and the routes they take. They share words with the queues of
+ * the fabric, and nothing else. Times are Unix seconds.
  */
 import type { Env } from '../../../base/index.ts'
 import { uuid } from '../chain/text.ts'
@@ -14,7 +15,10 @@ export interface QueueMessage {
   readonly recipient_id: string
   readonly message_type: string
   readonly priority: QueuePriority
-  /** Part of the price. Messages that are `ordered` do not overtake one another, if they have the same sender and recipient. */
+  /**
+   * Part of the price. Messages that are `ordered` do not overtake one another, if they have the
+   * same sender and recipient.
+   */
   readonly delivery_guarantee: QueueGuarantee
   readonly payload: Uint8Array
   /** The only route that it may take; null: any. */

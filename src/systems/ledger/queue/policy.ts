@@ -130,7 +130,10 @@ export interface Policies {
 }
 
 export function createPolicies({ clock }: Pick<Env, 'clock'>): Policies {
-  /** From when until when, monotonic: rules that were agreed hold whatever is done to the wall clock. */
+  /**
+   * From when until when, monotonic: rules that were agreed hold whatever is done to the wall
+   * clock.
+   */
   const decided: {
     readonly policy: QueuePolicy
     readonly fromMs: number

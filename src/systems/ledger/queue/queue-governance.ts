@@ -1,4 +1,7 @@
-/** How members of a queue decide on its fees, fairness and routes: a vote makes a policy, and the policy is in force from then on. */
+/**
+ * How members of a queue decide on its fees, fairness and routes: a vote makes a policy, and the
+ * policy is in force from then on.
+ */
 import type { Env } from '../../../base/index.ts'
 import { float } from '../../../wire/index.ts'
 import type { Governance } from '../dao/governance.ts'
@@ -6,7 +9,10 @@ import { LedgerQueueError } from './errors.ts'
 import { type Policies, type PolicyType, policyOf, type QueuePolicy, specOf } from './policy.ts'
 import type { RecordInBlock } from './record.ts'
 
-/** Names of parameters ({@link PolicyParameters}) with what they are to be, and whatever else the queue knows by name. */
+/**
+ * Names of parameters ({@link PolicyParameters}) with what they are to be, and whatever else the
+ * queue knows by name.
+ */
 export interface PolicySpec extends Readonly<Record<string, unknown>> {
   readonly name: string
   readonly description: string
@@ -14,7 +20,10 @@ export interface PolicySpec extends Readonly<Record<string, unknown>> {
 
 export interface QueueGovernance extends Omit<Governance, 'addMember' | 'execute'> {
   addMember(memberId: string, power: number, tokens: number): Promise<void>
-  /** @returns the id of the proposal. @throws DaoError, LedgerQueueError (as all of these, by way of the promise) */
+  /**
+   * @returns the id of the proposal.
+   * @throws DaoError, LedgerQueueError (as all of these, by way of the promise)
+   */
   proposeRouting(
     proposerId: string,
     spec: PolicySpec,
@@ -41,7 +50,10 @@ type Metadata = Readonly<Record<string, unknown>>
 export function createQueueGovernance(deps: QueueGovernanceDeps): QueueGovernance {
   const { governance, policies } = deps
 
-  /** A kind of proposals. @param metadataOf says what it is about */
+  /**
+   * A kind of proposals.
+   * @param metadataOf says what it is about
+   */
   function proposing(
     title: string,
     description: string,

@@ -1,4 +1,7 @@
-/** Which route a message takes: the fastest, cheapest and most reliable of those that are good enough for it. */
+/**
+ * Which route a message takes: the fastest, cheapest and most reliable of those that are good
+ * enough for it.
+ */
 import type { QueueMessage, QueuePriority, QueueRoute } from './message.ts'
 import type { QueuePolicy } from './policy.ts'
 

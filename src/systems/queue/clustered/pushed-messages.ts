@@ -1,6 +1,6 @@
 /**
- * Messages of a shared queue that are in flight to subscribers of this node. One acknowledgement is enough; a delivery has failed when that of every
- * subscriber has, or when the time is over.
+ * Messages of a shared queue that are in flight to subscribers of this node. One acknowledgement is
+ * enough; a delivery has failed when that of every subscriber has, or when the time is over.
  */
 import { type Clock, isThenable } from '../../../base/index.ts'
 import { errorLine, type ReceivedQueueMessage } from '../../../wire/index.ts'
@@ -13,7 +13,10 @@ import {
 } from '../core/stored-message.ts'
 import type { QueueSubscription } from '../core/subscriptions.ts'
 
-/** Stores what becomes of a message. Both resolve when it is stored: false when others have the message by now. */
+/**
+ * Stores what becomes of a message. Both resolve when it is stored: false when others have the
+ * message by now.
+ */
 export interface PushOutcomes {
   complete(stored: StoredMessage): Promise<boolean>
   fail(stored: StoredMessage): Promise<boolean>
@@ -58,7 +61,10 @@ export class PushedMessages {
     return stored?.isWith(subscriberId, attempt) === true ? stored : undefined
   }
 
-  /** A subscriber acknowledges or rejects a message; undefined: it does not have it. @param rejection undefined: it acknowledges the message */
+  /**
+   * A subscriber acknowledges or rejects a message; undefined: it does not have it.
+   * @param rejection undefined: it acknowledges the message
+   */
   settle(
     messageId: string,
     subscriberId: string,

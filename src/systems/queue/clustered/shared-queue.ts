@@ -1,6 +1,6 @@
 /**
- * One queue that nodes of a cluster serve together. The database decides what becomes of its messages; a node takes messages only for consumers that
- * want them now.
+ * One queue that nodes of a cluster serve together. The database decides what becomes of its
+ * messages; a node takes messages only for consumers that want them now.
  */
 
 import type { Cancel } from '../../../base/index.ts'
@@ -63,7 +63,10 @@ export interface SharedQueueInit extends QueueInit {
   /** As every node knows it. */
   readonly id: string
   readonly store: SharedQueueStore
-  /** Called with what this node delivered. @param consumer empty: its subscribers */
+  /**
+   * Called with what this node delivered.
+   * @param consumer empty: its subscribers
+   */
   onDelivered(consumer: string, messages: number): void
 }
 
@@ -537,7 +540,10 @@ export class SharedQueue implements Queue {
     }
   }
 
-  /** The answer for a message that the database has already. @param knownId its id there */
+  /**
+   * The answer for a message that the database has already.
+   * @param knownId its id there
+   */
   #duplicate(id: string, knownId: string, hasSameKey: boolean): QueueSendResult {
     const { clusterIds, counts, env } = this.#state
     counts.messages_duplicate++
@@ -751,7 +757,8 @@ export class SharedQueue implements Queue {
   }
 
   /**
-   * Stores a step that is final. A failed write is retried; until it succeeds, callers are warned that the message may be redelivered.
+   * Stores a step that is final. A failed write is retried; until it succeeds, callers are warned
+   * that the message may be redelivered.
    * @throws StorageError (by way of the promise)
    */
   async #retried<T>(write: () => Promise<T>): Promise<T> {
@@ -809,7 +816,10 @@ export class SharedQueue implements Queue {
     return this.#rowOf(this.#state.createMessage(id, topic, payload, guarantee, all), undefined)
   }
 
-  /** Removes expired messages, and dead letters that make room for newer ones. What fails now is done the next time. */
+  /**
+   * Removes expired messages, and dead letters that make room for newer ones. What fails now is
+   * done the next time.
+   */
   async #removeOld(): Promise<void> {
     const { config, counts } = this.#state
     const lettersMax = config.enable_dead_letter_queue ? config.dead_letters_max : 0

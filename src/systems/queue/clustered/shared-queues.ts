@@ -1,6 +1,6 @@
 /**
- * The queues that the nodes of a cluster serve together. Each node looks again and again at what queues there are, and has one object for each; what
- * its own calls change it sees at once.
+ * The queues that the nodes of a cluster serve together. Each node looks again and again at what
+ * queues there are, and has one object for each; what its own calls change it sees at once.
  */
 
 import type { Cancel, Clock, LogScope } from '../../../base/index.ts'
@@ -67,11 +67,14 @@ class SharedQueues {
   readonly #config: QueuesConfig
   readonly #log: LogScope
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** The same queues as this node has them: it finds them by name, and subscribes to their topics. */
+  /**
+   * The same queues as this node has them: it finds them by name, and subscribes to their topics.
+   */
   readonly local: OpenQueues
   readonly #queues = new Map<string, SharedQueue>()
   /**
-   * Unix ms minus monotonic ms. The clock of the server says when recurring messages are due, so that a wrong clock of a node does no harm.
+   * Unix ms minus monotonic ms. The clock of the server says when recurring messages are due, so
+   * that a wrong clock of a node does no harm.
    */
   #serverOffsetMs: number
   readonly #schedules: Schedules
@@ -264,7 +267,10 @@ class SharedQueues {
     this.#cancels.add(cancel)
   }
 
-  /** Drops old outcomes, and finds the jobs that other nodes have blocked. What fails now is done the next time. */
+  /**
+   * Drops old outcomes, and finds the jobs that other nodes have blocked. What fails now is done
+   * the next time.
+   */
   async #reviewJobs(): Promise<void> {
     const { outcomes = OUTCOME_LIMITS } = this.#config
     try {

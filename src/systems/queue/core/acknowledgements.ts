@@ -1,6 +1,6 @@
 /**
- * What consumers report of the messages they have: acknowledged, rejected, more time, progress. It counts at once; of a durable queue, the consumer
- * gets its answer when the outcome is stored.
+ * What consumers report of the messages they have: acknowledged, rejected, more time, progress. It
+ * counts at once; of a durable queue, the consumer gets its answer when the outcome is stored.
  */
 import type { Cancel } from '../../../base/index.ts'
 import { checkExtension, checkProgress } from './config.ts'
@@ -19,20 +19,27 @@ export interface Extension {
 
 export type MessageAttempt = readonly [messageId: string, attempt: number]
 
-/** How long the answer to an acknowledgement may wait for the next delivery, if its consumer has asked for messages meanwhile. */
+/**
+ * How long the answer to an acknowledgement may wait for the next delivery, if its consumer has
+ * asked for messages meanwhile.
+ */
 const ANSWER_DELAY_MS = 5
 
 export class Acknowledgements {
   readonly #state: LocalQueueState
   readonly #lifecycle: MessageLifecycle
   /**
-   * Answers to acknowledgements that are stored. They wait for the next delivery or round, and leave together with the messages of their
-   * consumer: that saves the node a write, and the consumer a wake-up.
+   * Answers to acknowledgements that are stored. They wait for the next delivery or round, and
+   * leave together with the messages of their consumer: that saves the node a write, and the
+   * consumer a wake-up.
    */
   #answers: (() => void)[] = []
   /** Cancels the timer that sends the answers if no delivery comes. */
   #cancelDelay: Cancel | undefined
-  /** The consumer that has asked for messages since the latest acknowledgement. It goes on without the answer, so the answer can wait. */
+  /**
+   * The consumer that has asked for messages since the latest acknowledgement. It goes on without
+   * the answer, so the answer can wait.
+   */
   #receiving: string | undefined
 
   constructor(state: LocalQueueState, lifecycle: MessageLifecycle) {
@@ -90,7 +97,10 @@ export class Acknowledgements {
     return early === undefined ? reject() : early.settled.then(reject)
   }
 
-  /** Blocks the process until it is stored. @throws StorageError */
+  /**
+   * Blocks the process until it is stored.
+   * @throws StorageError
+   */
   acknowledgeNow(messageId: string, subscriberId: string, attempt?: number): boolean {
     const stored = this.#find(messageId, subscriberId, attempt)
     // While it is being stored it has no number yet by which it could be removed.
@@ -100,7 +110,10 @@ export class Acknowledgements {
     return isDone
   }
 
-  /** Blocks the process until it is stored. @throws StorageError */
+  /**
+   * Blocks the process until it is stored.
+   * @throws StorageError
+   */
   rejectNow(messageId: string, subscriberId: string, rejection: Rejection): boolean {
     const isDone =
       this.#find(messageId, subscriberId, rejection.attempt)?.early === undefined &&

@@ -108,7 +108,10 @@ const rate: OptionRule = {
   wanted: 'a number from 0.0001 on',
 }
 
-/** The options about keys have no defaults: a queue that does not use them is stored as the last release knows it. */
+/**
+ * The options about keys have no defaults: a queue that does not use them is stored as the last
+ * release knows it.
+ */
 const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   queue_type: wordOf(...QUEUE_TYPES),
   max_size: countFrom(1),
@@ -166,7 +169,10 @@ function ruleOf(
   return rule
 }
 
-/** The configuration of a queue that is made with `given`. @throws QueueOptionError for a wrong value, UnknownQueueOptionError */
+/**
+ * The configuration of a queue that is made with `given`.
+ * @throws QueueOptionError for a wrong value, UnknownQueueOptionError
+ */
 export function queueConfig(
   name: string,
   given: Readonly<Record<string, unknown>>,
@@ -186,7 +192,8 @@ export function queueConfig(
 
 /**
  * The configuration that a store has of a queue. What this release does not understand is left out.
- * @param stored that of a Python node names the queue, and the `dead_letter_max_receives` in it has no effect there
+ * @param stored that of a Python node names the queue, and the `dead_letter_max_receives` in it has
+ *   no effect there
  */
 export function storedConfig(
   name: string,
@@ -223,7 +230,11 @@ export function defaultOptions(config: QueueConfig): ConcreteQueueOptions {
   }
 }
 
-/** What holds for a message that is sent with `given`; the defaults themselves if it asks for nothing. @throws QueueOptionError */
+/**
+ * What holds for a message that is sent with `given`; the defaults themselves if it asks for
+ * nothing.
+ * @throws QueueOptionError
+ */
 export function sendOptions(
   name: string,
   given: QueueSendOptions,
@@ -287,7 +298,10 @@ export function announcedConfig(config: QueueConfig): Readonly<Record<string, st
   return { ...options, keys: announcedKeys(config) }
 }
 
-/** The configuration as far as a queue of another node announces it, the protocol's defaults for the rest: what senders fill in there. */
+/**
+ * The configuration as far as a queue of another node announces it, the protocol's defaults for the
+ * rest: what senders fill in there.
+ */
 export function configFrom(metadata: QueueEntry['metadata'] | undefined): QueueConfig {
   const config: Record<string, unknown> = { ...QUEUE }
   for (const option of DEFAULTS_ANNOUNCED) {

@@ -1,4 +1,7 @@
-/** What waits in a queue, looked at (peek) or removed as a whole (purge). What is in flight stays as it is. */
+/**
+ * What waits in a queue, looked at (peek) or removed as a whole (purge). What is in flight stays as
+ * it is.
+ */
 import type { QueueMessage, WaitingQueueMessage } from '../../../wire/index.ts'
 import type { MessageStore } from '../storage/message-store.ts'
 import { andThen } from './and-then.ts'
@@ -41,7 +44,11 @@ export class Contents {
     return place !== 'in_flight' && place !== 'gone' && stored !== this.#state.beingRecorded
   }
 
-  /** Brings the next messages that are ready from the store into memory. @returns false: there are none. @throws StorageError (by way of the promise) */
+  /**
+   * Brings the next messages that are ready from the store into memory.
+   * @returns false: there are none.
+   * @throws StorageError (by way of the promise)
+   */
   async fetchMore(): Promise<boolean> {
     const backlog = this.#store?.backlog
     if (backlog?.goesBefore(undefined) !== true) return false
@@ -50,7 +57,10 @@ export class Contents {
     return !this.#state.isClosed
   }
 
-  /** The messages with their payloads, which a fair queue may have to read. @throws StorageError (by way of the promise) */
+  /**
+   * The messages with their payloads, which a fair queue may have to read.
+   * @throws StorageError (by way of the promise)
+   */
   whole(all: readonly StoredMessage[]): WholeMessages | Promise<WholeMessages> {
     return this.#store?.payloads?.whole(all) ?? new Map(all.map((one) => [one, one.message]))
   }
@@ -65,7 +75,11 @@ export class Contents {
     else jobs.left(stored.message, 'removed', stored.attempt)
   }
 
-  /** In the order of delivery (of a fair queue: as if all had one key), delayed ones last; as many as `bytesMax` bytes hold. @throws QueueMessageTooLargeError for less than the first */
+  /**
+   * In the order of delivery (of a fair queue: as if all had one key), delayed ones last; as many
+   * as `bytesMax` bytes hold.
+   * @throws QueueMessageTooLargeError for less than the first
+   */
   async peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]> {
     const backlog = this.#store?.backlog
     for (;;) {
@@ -86,8 +100,10 @@ export class Contents {
   }
 
   /**
-   * @param sentUntil Unix seconds: messages in memory that came later stay. Default: what is sent meanwhile may be among those that are removed
-   * @returns how many. @throws StorageError (by way of the promise)
+   * @param sentUntil Unix seconds: messages in memory that came later stay. Default: what is sent
+   *   meanwhile may be among those that are removed
+   * @returns how many.
+   * @throws StorageError (by way of the promise)
    */
   async purge(sentUntil = Number.POSITIVE_INFINITY): Promise<number> {
     let removed = this.#state.jobs.removeBlocked() + this.#removeAll(sentUntil)

@@ -1,4 +1,7 @@
-/** Messages that were given up, the oldest of which make room for newer ones. Each has a number, by which the store of a durable queue knows it. */
+/**
+ * Messages that were given up, the oldest of which make room for newer ones. Each has a number, by
+ * which the store of a durable queue knows it.
+ */
 import { copiedText } from '../../../base/index.ts'
 import { CONSUMER_STOPPED, type DeadLetter, type DeadLetterReason } from '../../../wire/index.ts'
 import { type CountedError, ErrorCounts } from '../observability/error-counts.ts'
@@ -55,7 +58,10 @@ export class DeadLetters {
     return this.#letters.get(id)?.letter
   }
 
-  /** Until {@link release}, or until it is removed, nobody else gets it. Undefined: it is not there, or reserved already. */
+  /**
+   * Until {@link release}, or until it is removed, nobody else gets it. Undefined: it is not there,
+   * or reserved already.
+   */
   reserve(id: string): DeadLetter | undefined {
     const letter = this.#reserved.has(id) ? undefined : this.get(id)
     if (letter !== undefined) this.#reserved.add(id)
@@ -90,7 +96,10 @@ export class DeadLetters {
     return known.number
   }
 
-  /** Oldest first, as many as `bytesMax` bytes hold. @throws QueueMessageTooLargeError for less than the first */
+  /**
+   * Oldest first, as many as `bytesMax` bytes hold.
+   * @throws QueueMessageTooLargeError for less than the first
+   */
   list(limit = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY): DeadLetter[] {
     const out: DeadLetter[] = []
     let bytes = 0
@@ -117,7 +126,10 @@ export const TIMED_OUT = {
   detail: 'nobody acknowledged it in time',
 } as const
 
-/** A message that returns because its consumer ends goes to another one: that is no failure of the consumer. */
+/**
+ * A message that returns because its consumer ends goes to another one: that is no failure of the
+ * consumer.
+ */
 export function isConsumerFailure(detail: string | null): boolean {
   return detail !== CONSUMER_STOPPED && detail !== SUBSCRIBER_GONE.detail
 }

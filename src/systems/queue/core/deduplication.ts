@@ -1,6 +1,7 @@
 /**
- * Recognises duplicates by their content: topic, payload and headers, whoever sends them, however their JSON is laid out. A message is remembered
- * once it is accepted: one that was refused may be sent again.
+ * Recognises duplicates by their content: topic, payload and headers, whoever sends them, however
+ * their JSON is laid out. A message is remembered once it is accepted: one that was refused may be
+ * sent again.
  */
 import { createHash } from 'node:crypto'
 import type { Clock } from '../../../base/index.ts'

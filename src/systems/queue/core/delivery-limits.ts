@@ -1,4 +1,7 @@
-/** How many messages of a queue may be in flight (`max_in_flight`), and how fast they may be delivered (`max_deliveries_per_second`). */
+/**
+ * How many messages of a queue may be in flight (`max_in_flight`), and how fast they may be
+ * delivered (`max_deliveries_per_second`).
+ */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
 import type { QueueConfig } from '../../../wire/index.ts'
@@ -19,7 +22,10 @@ export class DeliveryLimits {
   /** How often deliveries stopped because too many messages were in flight. */
   pauses = 0
   #isAtLimit = false
-  /** Monotonic ms: when the rate allows the next delivery. Deliveries are spread evenly, and none is saved up for later. */
+  /**
+   * Monotonic ms: when the rate allows the next delivery. Deliveries are spread evenly, and none is
+   * saved up for later.
+   */
   #nextMs = 0
   #cancelWait: Cancel | undefined
 

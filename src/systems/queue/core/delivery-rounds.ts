@@ -1,9 +1,10 @@
 /**
- * Decides when a message is delivered, and to whom. Nothing is polled: sending, subscribing, acknowledging and deadlines ask the
- * {@link RoundScheduler} for a round, which runs once at the end of the turn.
+ * Decides when a message is delivered, and to whom. Nothing is polled: sending, subscribing,
+ * acknowledging and deadlines ask the {@link RoundScheduler} for a round, which runs once at the
+ * end of the turn.
  *
- * Subscribers get what matches their pattern; consumers that receive take what is first. Both kinds may use one queue: what no subscriber wants
- * waits for those who receive.
+ * Subscribers get what matches their pattern; consumers that receive take what is first. Both kinds
+ * may use one queue: what no subscriber wants waits for those who receive.
  */
 import type { QueueMessage, ReceivedQueueMessage } from '../../../wire/index.ts'
 import type { MessageStore } from '../storage/message-store.ts'
@@ -70,7 +71,10 @@ export class DeliveryRounds {
     if (left <= 0) rounds.continueLater()
   }
 
-  /** Takes messages for a consumer. @throws QueueMessageTooLargeError when not even the first fits; nothing is taken then */
+  /**
+   * Takes messages for a consumer.
+   * @throws QueueMessageTooLargeError when not even the first fits; nothing is taken then
+   */
   receive(request: ReceiveRequest): ReceivedQueueMessage[] {
     const { bytesMax, max = 1 } = request
     const out: ReceivedQueueMessage[] = []
@@ -94,8 +98,10 @@ export class DeliveryRounds {
   }
 
   /**
-   * Gives a message to a consumer that waits, before it is stored. No other message may go before it.
-   * @param store begins to store it. @returns false: no consumer takes it now, and nothing has begun
+   * Gives a message to a consumer that waits, before it is stored. No other message may go before
+   * it.
+   * @param store begins to store it.
+   * @returns false: no consumer takes it now, and nothing has begun
    */
   deliverEarly(message: QueueMessage, store: (stored: StoredMessage) => EarlyDelivery): boolean {
     const { limits, messages, receivers } = this.#state
@@ -113,7 +119,9 @@ export class DeliveryRounds {
     return true
   }
 
-  /** Whether a message that is in the store only goes before all others. It is being fetched then. */
+  /**
+   * Whether a message that is in the store only goes before all others. It is being fetched then.
+   */
   isStoreAhead(): boolean {
     if (this.#store === undefined) return false
     if (this.#state.fairShare !== undefined) return this.#isStoreAheadOfTurns(this.#store)
@@ -137,7 +145,10 @@ export class DeliveryRounds {
     return next.isPagedOut
   }
 
-  /** Whether messages are for subscribers. Without any, they wait or become dead letters, as the configuration says. */
+  /**
+   * Whether messages are for subscribers. Without any, they wait or become dead letters, as the
+   * configuration says.
+   */
   get #hasSubscribers(): boolean {
     return this.#state.subscriptions.size > 0 || !this.#state.config.hold_without_subscribers
   }
@@ -159,8 +170,9 @@ export class DeliveryRounds {
   }
 
   /**
-   * Records the delivery of a possible poison message before it happens, so that the message ends the node only as often as it may be delivered. One
-   * at a time: no other message must seem to have been delivered.
+   * Records the delivery of a possible poison message before it happens, so that the message ends
+   * the node only as often as it may be delivered. One at a time: no other message must seem to
+   * have been delivered.
    */
   #recordBeforeDelivery(stored: StoredMessage): void {
     const { journal } = this.#state

@@ -1,14 +1,21 @@
 /**
- * A message that a consumer has while it is being stored. Its sender is answered when it can not be lost any more: it is stored, or the consumer has
- * acknowledged it. If it can not be stored, what the consumer makes of it decides.
+ * A message that a consumer has while it is being stored. Its sender is answered when it can not be
+ * lost any more: it is stored, or the consumer has acknowledged it. If it can not be stored, what
+ * the consumer makes of it decides.
  */
 import { type Added, StorageError } from '../../../storage/index.ts'
 
 export interface EarlyDeliveryInit {
   readonly adding: Promise<Added>
-  /** Its sender may repeat it, also after a restart, and so hears nothing before the store knows of it. */
+  /**
+   * Its sender may repeat it, also after a restart, and so hears nothing before the store knows of
+   * it.
+   */
   readonly isKnownOnceStored: boolean
-  /** From now on it is as any other message. @returns when it is removed, if it was acknowledged before */
+  /**
+   * From now on it is as any other message.
+   * @returns when it is removed, if it was acknowledged before
+   */
   onStored(id: number): Promise<void> | undefined
   /** One of the two is called, once. */
   onAccepted(): void
@@ -48,13 +55,19 @@ export class EarlyDelivery {
     if (!this.#init.isKnownOnceStored || this.#problem !== undefined) this.#answerAccepted()
   }
 
-  /** Its consumer does not have it any more. The sender hears of it if the store never had the message either. */
+  /**
+   * Its consumer does not have it any more. The sender hears of it if the store never had the
+   * message either.
+   */
   refuse(): void {
     this.#isRefused = true
     this.#answerRefused()
   }
 
-  /** Of one that was acknowledged: resolves when it can not be redelivered. @throws StorageError (by way of the promise) */
+  /**
+   * Of one that was acknowledged: resolves when it can not be redelivered.
+   * @throws StorageError (by way of the promise)
+   */
   async removed(): Promise<void> {
     await this.settled
     // Whether it was stored is not known, so it may be redelivered.

@@ -1,6 +1,7 @@
 /**
- * Accepts messages into a queue: new ones, dead letters that are redriven, and those of another queue that moves here. A durable queue stores a
- * message first and enqueues it when that is done. Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
+ * Accepts messages into a queue: new ones, dead letters that are redriven, and those of another
+ * queue that moves here. A durable queue stores a message first and enqueues it when that is done.
+ * Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
  */
 
 import { type Added, isNothingToReplace, type Outcome } from '../../../storage/index.ts'
@@ -78,9 +79,11 @@ export class Enqueuer {
   }
 
   /**
-   * @param isBlocking a durable queue blocks the process until the message is stored; otherwise it answers with a promise
+   * @param isBlocking a durable queue blocks the process until the message is stored; otherwise it
+   *   answers with a promise
    * @param asked id of the message; undefined: a new one
-   * @param repeatKey under which the sender may repeat the message. @throws QueueOptionError
+   * @param repeatKey under which the sender may repeat the message.
+   * @throws QueueOptionError
    */
   send(
     isBlocking: boolean,
@@ -114,7 +117,10 @@ export class Enqueuer {
     )
   }
 
-  /** Sends messages of the queue's own topic with nothing but a payload. A durable queue stores them together, and each is accepted or refused by itself. */
+  /**
+   * Sends messages of the queue's own topic with nothing but a payload. A durable queue stores them
+   * together, and each is accepted or refused by itself.
+   */
   sendAll(
     payloads: readonly RawJson[],
   ): readonly QueueSendResult[] | Promise<readonly QueueSendResult[]> {
@@ -126,8 +132,9 @@ export class Enqueuer {
   }
 
   /**
-   * Accepts messages of another queue, whether there is room or not. Those that are here already are left out. A durable queue asks its store before
-   * this returns. @throws StorageError (by way of the promise): some are not stored
+   * Accepts messages of another queue, whether there is room or not. Those that are here already
+   * are left out. A durable queue asks its store before this returns.
+   * @throws StorageError (by way of the promise): some are not stored
    */
   async takeOver(all: readonly QueueMessage[]): Promise<void> {
     // A sender that got no answer from the other queue has repeated its message here.
@@ -159,7 +166,11 @@ export class Enqueuer {
     if (problem !== undefined) throw problem
   }
 
-  /** Makes dead letters messages again, all or one, while there is room. Blocks the process. @returns how many. @throws StorageError */
+  /**
+   * Makes dead letters messages again, all or one, while there is room. Blocks the process.
+   * @returns how many.
+   * @throws StorageError
+   */
   redriveNow(messageId: string | undefined): number {
     const { counts, deadLetters } = this.#state
     let redriven = 0
@@ -182,7 +193,10 @@ export class Enqueuer {
     return redriven
   }
 
-  /** The same without blocking. @throws StorageError (by way of the promise) */
+  /**
+   * The same without blocking.
+   * @throws StorageError (by way of the promise)
+   */
   redrive(messageId: string | undefined): number | Promise<number> {
     const store = this.#store
     if (store === undefined) return this.redriveNow(messageId)
@@ -365,8 +379,10 @@ export class Enqueuer {
   }
 
   /**
-   * Gives the message to a consumer that waits, and stores it meanwhile. The sender has its answer as soon as the message can not be lost, also if that
-   * is because its consumer was faster than the disk. @returns undefined: no consumer takes it now
+   * Gives the message to a consumer that waits, and stores it meanwhile. The sender has its answer
+   * as soon as the message can not be lost, also if that is because its consumer was faster than
+   * the disk.
+   * @returns undefined: no consumer takes it now
    */
   #deliverWhileStoring(
     store: MessageStore,

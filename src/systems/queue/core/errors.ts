@@ -1,4 +1,7 @@
-/** What can be wrong with what is asked of queues. That a queue is full, or a message a duplicate, is an outcome and no error. */
+/**
+ * What can be wrong with what is asked of queues. That a queue is full, or a message a duplicate,
+ * is an outcome and no error.
+ */
 import { MpregError } from '../../../wire/index.ts'
 
 /** An option of a queue or a message is not what it may be. */

@@ -1,4 +1,7 @@
-/** Messages with the guarantee `fire_and_forget` are not stored: only the subscribers of the moment get them. */
+/**
+ * Messages with the guarantee `fire_and_forget` are not stored: only the subscribers of the moment
+ * get them.
+ */
 import { isThenable } from '../../../base/index.ts'
 import { errorLine, type QueueMessage, type QueueSendResult } from '../../../wire/index.ts'
 import type { QueueState } from './queue-state.ts'

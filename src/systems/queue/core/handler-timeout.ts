@@ -1,10 +1,13 @@
-/** Gives a subscriber a time limit for each message: a delivery that hangs fails, and the message goes to others. */
+/**
+ * Gives a subscriber a time limit for each message: a delivery that hangs fails, and the message
+ * goes to others.
+ */
 import { type Env, withTimeLimit } from '../../../base/index.ts'
 import { HandlerTimeoutError, type ReceivedQueueMessage } from '../../../wire/index.ts'
 
 /**
- * Takes a message. What it throws, or its promise rejects with, makes the delivery a failed one; what it returns, or its promise resolves to,
- * is of no interest.
+ * Takes a message. What it throws, or its promise rejects with, makes the delivery a failed one;
+ * what it returns, or its promise resolves to, is of no interest.
  * @param signal aborts when the `timeoutMs` of the subscription is over; undefined: it has none
  */
 export type DeliverMessage = (message: ReceivedQueueMessage, signal?: AbortSignal) => unknown

@@ -1,8 +1,10 @@
 /**
- * Takes a message once, however often its sender repeats it: a sender that got no answer can not know whether the queue has the message.
+ * Takes a message once, however often its sender repeats it: a sender that got no answer can not
+ * know whether the queue has the message.
  *
- * Keys are remembered for at least {@link REPEAT_WINDOW_MS}, in two generations: when the younger one is old or full it replaces the elder one.
- * A durable queue stores each key together with its message, and restores the keys when its node starts.
+ * Keys are remembered for at least {@link REPEAT_WINDOW_MS}, in two generations: when the younger
+ * one is old or full it replaces the elder one. A durable queue stores each key together with its
+ * message, and restores the keys when its node starts.
  */
 import { type Cancel, type Env, isThenable } from '../../../base/index.ts'
 import type { QueueSendResult } from '../../../wire/index.ts'
@@ -23,7 +25,9 @@ export class IdempotentSends {
   /** Answers to messages that are being stored. */
   readonly #arriving = new Map<string, Promise<QueueSendResult>>()
   #cancelAging: Cancel | undefined
-  /** Of messages that the queue of another node had accepted, and that may still come from there. */
+  /**
+   * Of messages that the queue of another node had accepted, and that may still come from there.
+   */
   #acceptedElsewhere = new Set<string>()
   #cancelForgetting: Cancel | undefined
 
@@ -43,8 +47,8 @@ export class IdempotentSends {
   }
 
   /**
-   * Sends a message, unless one was accepted under its key. While the first one is being stored, a repetition waits for its answer. What was refused
-   * may be sent again.
+   * Sends a message, unless one was accepted under its key. While the first one is being stored, a
+   * repetition waits for its answer. What was refused may be sent again.
    * @param answerRepeated makes the answer to a repetition
    */
   once(key: string, send: () => Answer, answerRepeated: () => QueueSendResult): Answer {

@@ -1,4 +1,7 @@
-/** What the parts of a {@link LocalQueue} share: its messages, and what decides whether they are delivered now. */
+/**
+ * What the parts of a {@link LocalQueue} share: its messages, and what decides whether they are
+ * delivered now.
+ */
 
 import { TransientMap } from '../../../base/index.ts'
 import { JobRecords } from '../jobs/job-records.ts'
@@ -37,9 +40,14 @@ export class LocalQueueState extends QueueState {
 
   /** Messages are being moved to the queue of another node, and none is delivered. */
   isTransferring = false
-  /** A message whose delivery is recorded before it happens: it is neither pending nor in flight. */
+  /**
+   * A message whose delivery is recorded before it happens: it is neither pending nor in flight.
+   */
   beingRecorded: StoredMessage | undefined
-  /** Messages that an operator moves to another queue, by id. They come back if that does not take them. */
+  /**
+   * Messages that an operator moves to another queue, by id. They come back if that does not take
+   * them.
+   */
   readonly reserved = new Map<string, StoredMessage>()
 
   constructor(init: LocalQueueInit) {

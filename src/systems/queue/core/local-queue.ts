@@ -1,8 +1,10 @@
 /**
- * One queue of a node: accepts messages, delivers them to consumers, and redelivers them until they are acknowledged.
+ * One queue of a node: accepts messages, delivers them to consumers, and redelivers them until they
+ * are acknowledged.
  *
- * The way of a message: {@link Enqueuer} accepts it, {@link PendingMessages} keeps it until {@link DeliveryRounds} finds a consumer, and
- * {@link MessageLifecycle} delivers it and ends it. A durable queue works the same way, and has a {@link MessageStore} besides.
+ * The way of a message: {@link Enqueuer} accepts it, {@link PendingMessages} keeps it until
+ * {@link DeliveryRounds} finds a consumer, and {@link MessageLifecycle} delivers it and ends it. A
+ * durable queue works the same way, and has a {@link MessageStore} besides.
  */
 
 import type {

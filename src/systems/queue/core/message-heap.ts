@@ -1,6 +1,7 @@
 /**
- * Messages in the order in which they are delivered: by rank (a priority), among equals those that came back from a consumer first, and then in the
- * order of sending. Adding one and taking the first cost O(log n). A message that ends elsewhere stays in the heap and is skipped; when half of
+ * Messages in the order in which they are delivered: by rank (a priority), among equals those that
+ * came back from a consumer first, and then in the order of sending. Adding one and taking the
+ * first cost O(log n). A message that ends elsewhere stays in the heap and is skipped; when half of
  * them are such, all are removed.
  */
 import { heapPop, heapPush } from '../../../base/index.ts'
@@ -66,7 +67,10 @@ export class MessageHeap<T extends Ordered> {
     for (const message of this.takeAll()) this.add(message)
   }
 
-  /** Empties the heap. @returns its messages in no order */
+  /**
+   * Empties the heap.
+   * @returns its messages in no order
+   */
   takeAll(): T[] {
     const all = this.#heap.filter((message) => !message.isGone)
     this.#heap = []

@@ -120,7 +120,10 @@ export class MessageLifecycle {
       this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
   }
 
-  /** Delivers a message to a consumer that receives. Its acknowledgement completes the message, whatever the guarantee. */
+  /**
+   * Delivers a message to a consumer that receives. Its acknowledgement completes the message,
+   * whatever the guarantee.
+   */
   receive(
     stored: StoredMessage,
     { consumer, subscriberId: subscriber }: ReceiveRequest,
@@ -184,7 +187,10 @@ export class MessageLifecycle {
 
   // --- 3. acknowledged, rejected or timed out ---
 
-  /** A consumer has acknowledged a message, or failed to handle it. An attempt that is over does not change any more. */
+  /**
+   * A consumer has acknowledged a message, or failed to handle it. An attempt that is over does not
+   * change any more.
+   */
   settle(
     stored: StoredMessage,
     delivery: Delivery,
@@ -301,7 +307,10 @@ export class MessageLifecycle {
     this.#pending.add(stored)
   }
 
-  /** Gives a message up. The queue keeps it as a dead letter, unless its configuration says otherwise. */
+  /**
+   * Gives a message up. The queue keeps it as a dead letter, unless its configuration says
+   * otherwise.
+   */
   deadLetter(stored: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
     const { config, counts, deadLetters, env, journal, log, messages, name } = this.#state
     const { message } = stored
@@ -326,7 +335,10 @@ export class MessageLifecycle {
     this.#pending.end(stored)
   }
 
-  /** Removes a message that a consumer has: its job was cancelled. What the consumer reports of it later does not count. */
+  /**
+   * Removes a message that a consumer has: its job was cancelled. What the consumer reports of it
+   * later does not count.
+   */
   withdraw(stored: StoredMessage): void {
     this.#removeFromFlight(stored)
     this.#state.messages.delete(stored.message.message_id)
@@ -372,7 +384,10 @@ function requiredAcknowledgements(message: QueueMessage): number | undefined {
   return message.delivery_guarantee === 'quorum' ? message.options.required_acknowledgments : 1
 }
 
-/** The wait before another delivery: exponential, with half of it left to chance so that what failed together does not come back together. */
+/**
+ * The wait before another delivery: exponential, with half of it left to chance so that what failed
+ * together does not come back together.
+ */
 function backoffMs({ config, env }: LocalQueueState, attempt: number): number {
   const { retry_backoff_max_seconds: max, retry_backoff_seconds: base } = config
   return base === 0

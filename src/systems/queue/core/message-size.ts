@@ -1,6 +1,6 @@
 /**
- * How many bytes messages take as JSON: what a link carries, and what a consumer takes at a time, has an end. Reckoned from above, and exactly
- * only where most of it is, in the payload.
+ * How many bytes messages take as JSON: what a link carries, and what a consumer takes at a time,
+ * has an end. Reckoned from above, and exactly only where most of it is, in the payload.
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
@@ -33,7 +33,10 @@ export function letterBytes({ detail, last_delivered_to, message }: DeadLetter):
   return messageBytes(message) + FIELDS_BYTES + characters * CHARACTER_BYTES
 }
 
-/** The first messages of a queue, as many as so many bytes hold. @throws QueueMessageTooLargeError for less than the first */
+/**
+ * The first messages of a queue, as many as so many bytes hold.
+ * @throws QueueMessageTooLargeError for less than the first
+ */
 export function fitting<M extends QueueMessage>(
   queue: string,
   messages: readonly M[],

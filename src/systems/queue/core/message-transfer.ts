@@ -1,6 +1,7 @@
 /**
- * How a queue gives its messages to the queue of another node, and takes those of one. A message stays in its queue until the other node has it; it
- * is not delivered meanwhile. What consumers have already they acknowledge here. The node that asks for this is in merging/queue-transfer.ts.
+ * How a queue gives its messages to the queue of another node, and takes those of one. A message
+ * stays in its queue until the other node has it; it is not delivered meanwhile. What consumers
+ * have already they acknowledge here. The node that asks for this is in merging/queue-transfer.ts.
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import type { JobEntry } from '../jobs/job-records.ts'
@@ -102,7 +103,10 @@ export class MessageTransfer {
     return out
   }
 
-  /** The other node has them. Resolves when they can not come back. @throws StorageError (by way of the promise) */
+  /**
+   * The other node has them. Resolves when they can not come back.
+   * @throws StorageError (by way of the promise)
+   */
   async moved(batch: readonly LeavingMessage[]): Promise<void> {
     const { deadLetters, journal } = this.#state
     for (const { message, number, stored } of batch) {
@@ -114,7 +118,10 @@ export class MessageTransfer {
     await journal?.written()
   }
 
-  /** Subscriptions go to the other node, too. Those that follow queues by themselves have left before. */
+  /**
+   * Subscriptions go to the other node, too. Those that follow queues by themselves have left
+   * before.
+   */
   followWith(subscribe: FollowQueue): void {
     this.#state.subscriptions.follow(subscribe)
   }
@@ -137,12 +144,18 @@ export class MessageTransfer {
     await this.#state.journal?.written()
   }
 
-  /** Takes messages of another queue, but for those that their senders repeated here. As {@link Enqueuer.takeOver}. */
+  /**
+   * Takes messages of another queue, but for those that their senders repeated here. As
+   * {@link Enqueuer.takeOver}.
+   */
   takeOver(messages: readonly QueueMessage[]): Promise<void> {
     return this.#enqueuer.takeOver(messages)
   }
 
-  /** Takes the sender keys of another queue. @throws StorageError (by way of the promise) */
+  /**
+   * Takes the sender keys of another queue.
+   * @throws StorageError (by way of the promise)
+   */
   async takeOverKeys(keys: readonly string[]): Promise<void> {
     const { sends } = this.#enqueuer
     await this.#store?.addSenderKeys(keys.filter((key) => !sends.isAcceptedHere(key)))
@@ -157,7 +170,10 @@ export class MessageTransfer {
     if (dropped !== undefined) journal?.record(['forget', dropped])
   }
 
-  /** Finds the next messages in memory: only those that go before everything that is in the store only. */
+  /**
+   * Finds the next messages in memory: only those that go before everything that is in the store
+   * only.
+   */
   async #find(): Promise<void> {
     const backlog = this.#store?.backlog
     for (;;) {

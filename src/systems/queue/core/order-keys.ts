@@ -1,6 +1,7 @@
 /**
- * Order among the messages of a key (`order_key`): one is delivered when the one before it has ended, retries included. Messages that have to wait
- * for that are kept here, so that they delay no message of another key.
+ * Order among the messages of a key (`order_key`): one is delivered when the one before it has
+ * ended, retries included. Messages that have to wait for that are kept here, so that they delay no
+ * message of another key.
  */
 import { TransientMap } from '../../../base/index.ts'
 import { comesBefore, MessageHeap } from './message-heap.ts'
@@ -22,7 +23,10 @@ export class OrderKeys {
     return this.#keys.size > 0
   }
 
-  /** @returns whether a message that could be delivered has to wait for another one. It is kept here then. */
+  /**
+   * @returns whether a message that could be delivered has to wait for another one. It is kept here
+   *   then.
+   */
   blocks(stored: StoredMessage): boolean {
     const key = this.#keyOf(stored)
     if (key === undefined || key.current === stored) return false
@@ -46,7 +50,10 @@ export class OrderKeys {
       this.#keys.set(key, { current: stored, blocked: new MessageHeap() })
   }
 
-  /** A message has ended, or no subscriber wants it now. @returns the next one of its key, which is no longer kept here */
+  /**
+   * A message has ended, or no subscriber wants it now.
+   * @returns the next one of its key, which is no longer kept here
+   */
   end(stored: StoredMessage): StoredMessage | undefined {
     const key = this.#keyOf(stored)
     if (key?.current !== stored) return undefined

@@ -2,7 +2,8 @@
  * The messages of a queue that wait to be delivered:
  * - delayed: until their time has come
  * - ready: for a subscriber, or a consumer that receives
- * - unwanted: ready, but no subscription matches; they wait for a consumer that receives, or a new subscription
+ * - unwanted: ready, but no subscription matches; they wait for a consumer that receives, or a new
+ *   subscription
  * - blocked: until another message of their key has ended
  *
  * A message with a lifetime expires here. One timer serves all deadlines.
@@ -184,7 +185,9 @@ export class PendingMessages {
     else this.#keys.noteGone(stored)
   }
 
-  /** The first message that has not expired, for the timer may be late, and that waits for no other. */
+  /**
+   * The first message that has not expired, for the timer may be late, and that waits for no other.
+   */
   #first(isReceiving: boolean): StoredMessage | undefined {
     for (;;) {
       const line = this.#firstLine(isReceiving)
@@ -197,7 +200,9 @@ export class PendingMessages {
     }
   }
 
-  /** Where the first message is: among those that no subscriber wants only if the consumer receives. */
+  /**
+   * Where the first message is: among those that no subscriber wants only if the consumer receives.
+   */
   #firstLine(isReceiving: boolean): Line {
     const unwanted = isReceiving ? this.#unwanted.first() : undefined
     if (unwanted === undefined) return this.#ready

@@ -1,4 +1,7 @@
-/** What every queue has, wherever its messages are: its configuration, its consumers, and what is counted. */
+/**
+ * What every queue has, wherever its messages are: its configuration, its consumers, and what is
+ * counted.
+ */
 
 import { copiedText, type Env, type LogScope } from '../../../base/index.ts'
 import {
@@ -39,7 +42,10 @@ export interface QueueInit {
   readonly config: QueueConfig
   /** Cluster named in answers to senders; default: none. */
   readonly clusterId?: string | undefined
-  /** A message with more bytes is refused, for it could not leave the node again; default: there is no such limit. */
+  /**
+   * A message with more bytes is refused, for it could not leave the node again; default: there is
+   * no such limit.
+   */
   readonly messageBytesMax?: number | undefined
   readonly observer?: QueueObserver | undefined
 }
@@ -99,7 +105,10 @@ export class QueueState {
     return this.config.dead_letter_max_receives ?? options.max_retries + 1
   }
 
-  /** Whether the queue is full, and takes this message only in the place of another. @param waiting messages in the queue */
+  /**
+   * Whether the queue is full, and takes this message only in the place of another.
+   * @param waiting messages in the queue
+   */
   mustReplace(
     waiting: number,
     options: ConcreteQueueOptions,
@@ -126,7 +135,10 @@ export class QueueState {
       : undefined
   }
 
-  /** Why a job that waits for others is not accepted; undefined: it is. @param blocked such jobs in the queue */
+  /**
+   * Why a job that waits for others is not accepted; undefined: it is.
+   * @param blocked such jobs in the queue
+   */
   blockProblem(blocked: number, { options, payload, topic }: BlockedJob): string | undefined {
     if (this.isClosed) return 'Queue is closed'
     const all = sendOptions(this.name, options, this.defaults)

@@ -1,4 +1,7 @@
-/** What a queue does for its callers. It has two implementations: {@link LocalQueue} of one node, and {@link SharedQueue} of nodes that share a database. */
+/**
+ * What a queue does for its callers. It has two implementations: {@link LocalQueue} of one node,
+ * and {@link SharedQueue} of nodes that share a database.
+ */
 
 import type { SharedService } from '../../../storage/index.ts'
 import type {
@@ -28,13 +31,22 @@ import type { QueueSubscriptionInit } from './subscriptions.ts'
 export interface SharedView {
   /** The same at every node. */
   readonly id: string
-  /** Consumers that got messages within the last hour or have some now. At most a few seconds old. */
+  /**
+   * Consumers that got messages within the last hour or have some now. At most a few seconds old.
+   */
   services(): readonly QueueService[]
   /** Why the counts are old; undefined: the latest look at the database has succeeded. */
   lookFailure(): string | undefined
-  /** Brings counts and notes up to date, which are half a second old otherwise. @throws StorageError (by way of the promise) */
+  /**
+   * Brings counts and notes up to date, which are half a second old otherwise.
+   * @throws StorageError (by way of the promise)
+   */
   refresh(): Promise<void>
-  /** Checks a message as a send does, and stores nothing: a program inserts it within a transaction of its own. @throws QueueOptionError */
+  /**
+   * Checks a message as a send does, and stores nothing: a program inserts it within a transaction
+   * of its own.
+   * @throws QueueOptionError
+   */
   prepare(
     topic: string,
     payload: RawJson,
@@ -43,17 +55,26 @@ export interface SharedView {
   ): PreparedSend
 }
 
-/** The argument of `mpreg.send_prepared` in the database, or why the queue does not accept the message. */
+/**
+ * The argument of `mpreg.send_prepared` in the database, or why the queue does not accept the
+ * message.
+ */
 export type PreparedSend = { readonly row: string } | { readonly problem: string }
 
 /** What a node delivered to a consumer; without a name: to subscribers of the node. */
 export type QueueService = Omit<SharedService, 'queue'>
 
-/** The calls of a queue without blocking: of a durable queue the answer is a promise, which resolves when the change is stored. */
+/**
+ * The calls of a queue without blocking: of a durable queue the answer is a promise, which resolves
+ * when the change is stored.
+ */
 export interface DurableCalls {
   /** A message that can not be stored is refused. Throws as {@link Queue.send} does, at once. */
   send(...args: Parameters<Queue['send']>): QueueSendResult | Promise<QueueSendResult>
-  /** Several messages of the queue's own topic, with nothing but a payload: they are stored together, and each is accepted or refused by itself. */
+  /**
+   * Several messages of the queue's own topic, with nothing but a payload: they are stored
+   * together, and each is accepted or refused by itself.
+   */
   sendAll(
     payloads: readonly RawJson[],
   ): readonly QueueSendResult[] | Promise<readonly QueueSendResult[]>
@@ -73,7 +94,10 @@ export interface DurableCalls {
   redrive(...args: Parameters<Queue['redrive']>): number | Promise<number>
   /** Throws as {@link Queue.deadLetters} does. */
   deadLetters(...args: Parameters<Queue['deadLetters']>): DeadLetter[] | Promise<DeadLetter[]>
-  /** As {@link Queue.deadByError}, of all nodes. @throws StorageError (by way of the promise) */
+  /**
+   * As {@link Queue.deadByError}, of all nodes.
+   * @throws StorageError (by way of the promise)
+   */
   deadByError(): readonly CountedError[] | Promise<readonly CountedError[]>
 }
 
@@ -86,8 +110,9 @@ export interface UnfinishedMessages {
 }
 
 /**
- * Of a durable queue, `send`, `acknowledge`, `reject` and `redrive` hold up the node until it is stored, and throw StorageError. Of one that several
- * nodes serve, they and `deadLetters` throw SharedQueueError.
+ * Of a durable queue, `send`, `acknowledge`, `reject` and `redrive` hold up the node until it is
+ * stored, and throw StorageError. Of one that several nodes serve, they and `deadLetters` throw
+ * SharedQueueError.
  */
 export interface Queue {
   readonly name: string
@@ -97,15 +122,19 @@ export interface Queue {
   readonly subscriptionCount: number
   /** Of the messages that wait: those whose time has not come. */
   readonly delayedCount: number
-  /** Of the others: those that a limit of their key holds. Undefined: the queue has no such limits. */
+  /**
+   * Of the others: those that a limit of their key holds. Undefined: the queue has no such limits.
+   */
   heldByKey(): HeldByKey | undefined
   /** Since a consumer got a message, or since the queue was made. */
   readonly idleSeconds: number
   /** It had messages before this process had it: what became of others is not known here. */
   readonly hasPast: boolean
   /**
-   * @param id of the message; default: a new one, as also where a message of another sender has that id
-   * @param repeatKey what is sent again under it is taken once in five minutes; default: the id, where one is given
+   * @param id of the message; default: a new one, as also where a message of another sender has
+   *   that id
+   * @param repeatKey what is sent again under it is taken once in five minutes; default: the id,
+   *   where one is given
    * @throws QueueOptionError
    */
   send(
@@ -116,9 +145,15 @@ export interface Queue {
     id?: string,
     repeatKey?: string,
   ): QueueSendResult
-  /** Whether a message sent under this key would be a repetition. False if the queue is shared: its store knows. */
+  /**
+   * Whether a message sent under this key would be a repetition. False if the queue is shared: its
+   * store knows.
+   */
   isRepeated(repeatKey: string): boolean
-  /** @returns its id. @throws TooManySubscriptionsError */
+  /**
+   * @returns its id.
+   * @throws TooManySubscriptionsError
+   */
   subscribe(subscription: QueueSubscriptionInit): string
   /** @param isGone it will acknowledge nothing any more: what it has comes back at once */
   unsubscribe(subscriptionId: string, isGone?: boolean): boolean
@@ -127,19 +162,24 @@ export interface Queue {
    * @throws TooManyReceiversError, QueueMessageTooLargeError (by way of the promise)
    */
   receive(request: ReceiveRequest): Promise<ReceivedQueueMessage[]>
-  /** False unless the message is in flight, to this subscriber, and in this attempt if one is named. */
+  /**
+   * False unless the message is in flight, to this subscriber, and in this attempt if one is named.
+   */
   acknowledge(messageId: string, subscriberId: string, attempt?: number): boolean
   /** The subscriber gives it back. False as of {@link acknowledge}. */
   reject(messageId: string, subscriberId: string, rejection: Rejection): boolean
   /**
-   * The subscriber works on: the message is its own for so many seconds from now, and never for less than before.
-   * @param more.seconds default: the timeout of the message. @returns false as {@link acknowledge} does, a promise if the queue is shared.
+   * The subscriber works on: the message is its own for so many seconds from now, and never for
+   * less than before.
+   * @param more.seconds default: the timeout of the message.
+   * @returns false as {@link acknowledge} does, a promise if the queue is shared.
    * @throws QueueOptionError
    */
   extend(messageId: string, subscriberId: string, more?: Extension): boolean | Promise<boolean>
   /**
    * Notes how far the subscriber is with a message, until the message is acknowledged or returns.
-   * @returns false as {@link acknowledge} does. @throws QueueOptionError
+   * @returns false as {@link acknowledge} does.
+   * @throws QueueOptionError
    */
   noteProgress(
     messageId: string,
@@ -149,21 +189,28 @@ export interface Queue {
   ): boolean | Promise<boolean>
   /** The latest notes, the newest last. */
   progress(): QueueProgress[]
-  /** Oldest first, as many as `bytesMax` bytes hold as JSON. @throws QueueMessageTooLargeError for less than the first */
+  /**
+   * Oldest first, as many as `bytesMax` bytes hold as JSON.
+   * @throws QueueMessageTooLargeError for less than the first
+   */
   deadLetters(limit?: number, bytesMax?: number): DeadLetter[]
   /**
-   * Puts dead letters back as if newly sent, all of them or one, while there is room. @returns how many
+   * Puts dead letters back as if newly sent, all of them or one, while there is room.
+   * @returns how many
    */
   redrive(messageId?: string): number
   /** A paused queue takes messages and delivers none. */
   readonly isPaused: boolean
-  /** Of a shared queue the answer is a promise, and holds for all nodes. @throws StorageError */
+  /**
+   * Of a shared queue the answer is a promise, and holds for all nodes.
+   * @throws StorageError
+   */
   pause(): void | Promise<void>
   /** As {@link pause}. */
   resume(): void | Promise<void>
   /**
-   * Its node is taken out of service, or is back. Until then consumers get nothing of what would be there after a restart too; what only this
-   * process has is delivered as ever.
+   * Its node is taken out of service, or is back. Until then consumers get nothing of what would be
+   * there after a restart too; what only this process has is delivered as ever.
    */
   hold(isHeld: boolean): void
   readonly unfinished: UnfinishedMessages
@@ -173,7 +220,10 @@ export interface Queue {
   heldMessages(): ReadonlyMap<string, HeldMessages>
   /** What became of its deliveries; of a queue that nodes share, of those of this node. */
   readonly outcomes: DeliveryOutcomes
-  /** Its dead letters by error, the most frequent first; of a queue that nodes share, of those that this node knows. */
+  /**
+   * Its dead letters by error, the most frequent first; of a queue that nodes share, of those that
+   * this node knows.
+   */
   deadByError(): readonly CountedError[]
   /** Undefined: it is shared already, so its messages need not go anywhere. */
   readonly moves?: MessageTransfer
@@ -185,6 +235,9 @@ export interface Queue {
   readonly operations: MessageOperations
   /** The records of the messages that are jobs. */
   readonly jobs: JobStore
-  /** Ends its work, and what it has in memory only. @returns how many messages had not come to an end */
+  /**
+   * Ends its work, and what it has in memory only.
+   * @returns how many messages had not come to an end
+   */
   close(): number
 }

@@ -1,4 +1,7 @@
-/** Consumers that asked for messages when there were none, and wait for some (long polling): first come, first served. */
+/**
+ * Consumers that asked for messages when there were none, and wait for some (long polling): first
+ * come, first served.
+ */
 import {
   type DeadlineHandle,
   DeadlineQueue,
@@ -25,7 +28,10 @@ export interface ReceiveRequest {
   readonly takesUnstored?: boolean
   /** Ends the wait. */
   readonly signal?: AbortSignal | undefined
-  /** Ends the wait when it is aborted. A running call is passed in place of its signal, which is costly to create. */
+  /**
+   * Ends the wait when it is aborted. A running call is passed in place of its signal, which is
+   * costly to create.
+   */
   readonly call?: Abortable | undefined
 }
 

@@ -1,6 +1,7 @@
 /**
- * Runs a round of deliveries once at the end of a turn of the event loop, however often the parts of a queue ask for it: what was sent, acknowledged or
- * became due in that turn is delivered together.
+ * Runs a round of deliveries once at the end of a turn of the event loop, however often the parts
+ * of a queue ask for it: what was sent, acknowledged or became due in that turn is delivered
+ * together.
  */
 import type { Cancel, Timers } from '../../../base/index.ts'
 
@@ -22,7 +23,10 @@ export class RoundScheduler {
     this.#isDurable = isDurable
   }
 
-  /** Called once, when the queue is complete. @param rounds `DeliveryRounds` */
+  /**
+   * Called once, when the queue is complete.
+   * @param rounds `DeliveryRounds`
+   */
   connect(rounds: { run(): void }): void {
     this.#rounds = rounds
   }
@@ -30,7 +34,8 @@ export class RoundScheduler {
   schedule(): void {
     if (this.#isDue || this.#isClosed) return
     this.#isDue = true
-    // A durable queue answers the senders of stored messages in this turn. They get their answers first, and can send the next messages meanwhile.
+    // A durable queue answers the senders of stored messages in this turn. They get their answers
+    // first, and can send the next messages meanwhile.
     if (this.#isDurable) process.nextTick(this.#run)
     else queueMicrotask(this.#run)
   }

@@ -2,7 +2,10 @@
 import type { Clock } from '../../../base/index.ts'
 import type { QueueSendResult } from '../../../wire/index.ts'
 
-/** @param error null: it succeeded; @param to cluster or subscribers it is about */
+/**
+ * @param error null: it succeeded
+ * @param to cluster or subscribers it is about
+ */
 export function sendResult(
   clock: Pick<Clock, 'wall'>,
   messageId: string,

@@ -1,6 +1,7 @@
 /**
- * A message in a queue with everything the queue knows of it. It is in one place at a time: it waits (see {@link PendingMessages}), is in flight, or
- * is gone: acknowledged, expired, a dead letter, or deleted with its queue.
+ * A message in a queue with everything the queue knows of it. It is in one place at a time: it
+ * waits (see {@link PendingMessages}), is in flight, or is gone: acknowledged, expired, a dead
+ * letter, or deleted with its queue.
  */
 import type { DeadlineHandle } from '../../../base/index.ts'
 import type { DeadLetterReason, QueueMessage } from '../../../wire/index.ts'
@@ -47,7 +48,10 @@ export class StoredMessage implements Ordered {
   isPagedOut = false
   readonly rank: number
   order: number
-  /** Set while the message is being stored and a consumer has it already. It has no place among the others yet. */
+  /**
+   * Set while the message is being stored and a consumer has it already. It has no place among the
+   * others yet.
+   */
   early: EarlyDelivery | undefined
   place: Place = 'gone'
   /** Deliveries so far, the running one included. */
@@ -62,7 +66,10 @@ export class StoredMessage implements Ordered {
   deliveredMs = 0
   /** Acknowledgements that complete it; undefined: from every subscriber it was delivered to. */
   required: number | undefined
-  /** A possible poison message: its consumer may have brought the node down. The next delivery is recorded before it happens. */
+  /**
+   * A possible poison message: its consumer may have brought the node down. The next delivery is
+   * recorded before it happens.
+   */
   isSuspect = false
   /** Subscribers are being called. Their answers count when all have been. */
   isDelivering = false
@@ -100,7 +107,10 @@ export class StoredMessage implements Ordered {
     )
   }
 
-  /** How long the running attempt may take. It depends on whether a consumer received the message or a subscriber got it. */
+  /**
+   * How long the running attempt may take. It depends on whether a consumer received the message or
+   * a subscriber got it.
+   */
   get timeoutMs(): number {
     const { acknowledgment_timeout_seconds, visibility_timeout_seconds } = this.message.options
     const isReceived = this.deliveries[0]?.subscription === undefined
@@ -108,8 +118,8 @@ export class StoredMessage implements Ordered {
   }
 
   /**
-   * The result of the attempt so far. A failed delivery is not among the acknowledgements that the guarantee asks for, and does not end the attempt
-   * while others can still bring enough.
+   * The result of the attempt so far. A failed delivery is not among the acknowledgements that the
+   * guarantee asks for, and does not end the attempt while others can still bring enough.
    */
   get result(): 'open' | 'complete' | 'failed' {
     let open = 0
@@ -161,7 +171,10 @@ export interface HeldMessages {
   readonly visibilitySeconds: number
 }
 
-/** By subscriber. @param inFlight how many of the messages are in flight */
+/**
+ * By subscriber.
+ * @param inFlight how many of the messages are in flight
+ */
 export function heldBySubscriber(
   messages: Iterable<StoredMessage>,
   inFlight: number,

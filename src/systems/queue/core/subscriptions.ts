@@ -1,6 +1,7 @@
 /**
- * Consumers to which the messages of a queue are pushed. Each subscription gets every message whose topic its pattern matches; those that share a group
- * compete: one of them gets it, the one with the fewest messages to acknowledge.
+ * Consumers to which the messages of a queue are pushed. Each subscription gets every message whose
+ * topic its pattern matches; those that share a group compete: one of them gets it, the one with
+ * the fewest messages to acknowledge.
  */
 import {
   matchesTopicGlob,
@@ -19,13 +20,22 @@ export interface QueueSubscriptionInit {
   readonly topicPattern: string
   /** Without it messages count as delivered, and wait for {@link Queue.acknowledge}. */
   readonly deliver?: DeliverMessage | undefined
-  /** A message is acknowledged when `deliver` has returned, or its promise has resolved; default true. */
+  /**
+   * A message is acknowledged when `deliver` has returned, or its promise has resolved; default
+   * true.
+   */
   readonly autoAcknowledge?: boolean
-  /** Longest time for `deliver` to handle a message; default: the acknowledgement timeout of the message. Then the delivery has failed. */
+  /**
+   * Longest time for `deliver` to handle a message; default: the acknowledgement timeout of the
+   * message. Then the delivery has failed.
+   */
   readonly timeoutMs?: number | undefined
   /** Consumers of a group share the messages among them. */
   readonly group?: string | undefined
-  /** Subscriptions of one subscriber count once towards a quorum. Default: those of one `subscriberId`. */
+  /**
+   * Subscriptions of one subscriber count once towards a quorum. Default: those of one
+   * `subscriberId`.
+   */
   readonly countsAs?: string | undefined
 }
 
@@ -38,7 +48,10 @@ export interface QueueSubscription extends QueueSubscriptionInit {
   endElsewhere?: () => void
 }
 
-/** Subscribes to the queue at the node to which it has moved. @returns how to end that; undefined: that is not possible */
+/**
+ * Subscribes to the queue at the node to which it has moved.
+ * @returns how to end that; undefined: that is not possible
+ */
 export type FollowQueue = (subscription: QueueSubscription) => (() => void) | undefined
 
 const { anyText, callback, flag, positiveMilliseconds } = optionRules

@@ -14,20 +14,27 @@ export interface ClusterSendInit {
   /** Default: those in `weights`, or else all that have the queue. */
   readonly clusters?: readonly string[] | undefined
   /**
-   * Share of the weight of the clusters that has to agree before the message is sent to any, above 0 and up to 1. Default: nobody is asked. It needs
-   * `clusters` or `weights`: a cluster that is cut off still counts.
+   * Share of the weight of the clusters that has to agree before the message is sent to any, above
+   * 0 and up to 1. Default: nobody is asked. It needs `clusters` or `weights`: a cluster that is
+   * cut off still counts.
    */
   readonly quorum?: number | undefined
   /** Of the votes, by cluster; default: 1 each. */
   readonly weights?: Readonly<Record<string, number>> | undefined
-  /** Ids of messages sent through this node to several clusters. This one is sent when they have arrived, and not at all if one of them has not. */
+  /**
+   * Ids of messages sent through this node to several clusters. This one is sent when they have
+   * arrived, and not at all if one of them has not.
+   */
   readonly after?: readonly string[] | undefined
   /** Clusters that have to get the message for a success; default: all that it is sent to. */
   readonly clustersRequired?: number | undefined
   readonly topic?: string | undefined
   readonly guarantee?: QueueMessageGuarantee | undefined
   readonly options?: QueueSendOptions | undefined
-  /** Id of the message in every queue; default: a new one. To repeat a message without duplicates, send it under the same id within five minutes. */
+  /**
+   * Id of the message in every queue; default: a new one. To repeat a message without duplicates,
+   * send it under the same id within five minutes.
+   */
   readonly messageId?: string | undefined
   /** For everything together; default 120. */
   readonly timeoutSeconds?: number | undefined

@@ -20,7 +20,10 @@ const ENTRIES = CLUSTERS.map(
     }) as QueueEntry,
 )
 
-/** A node of the cluster `home` with the queue `stock`, which holds one message, linked to one node in each of the others, all with the queue `prices`. */
+/**
+ * A node of the cluster `home` with the queue `stock`, which holds one message, linked to one node
+ * in each of the others, all with the queue `prices`.
+ */
 function setUp() {
   const env = createVirtualEnv({ seed: 1 })
   const delivered: string[] = []

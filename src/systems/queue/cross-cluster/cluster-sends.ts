@@ -1,8 +1,9 @@
 /**
- * Messages for the queues of several clusters: sent to all of them at once, or only if enough of them agree.
+ * Messages for the queues of several clusters: sent to all of them at once, or only if enough of
+ * them agree.
  *
- * The clusters vote by weight (ballot.ts). Each that says yes gets the message, also one that says so after the decision. A message can follow
- * others: it waits until they have arrived.
+ * The clusters vote by weight (ballot.ts). Each that says yes gets the message, also one that says
+ * so after the decision. A message can follow others: it waits until they have arrived.
  */
 import { type Cancel, copiedText, type LogScope } from '../../../base/index.ts'
 import type { StateStorage } from '../../../storage/index.ts'
@@ -129,7 +130,8 @@ export class ClusterSends {
   }
 
   /**
-   * Resolves when every cluster that it was sent to has answered, when it is certain that too few agree, or when the time is up.
+   * Resolves when every cluster that it was sent to has answered, when it is certain that too few
+   * agree, or when the time is up.
    * @throws QueueOptionError, EncodingError
    */
   send(queue: string, payload: unknown, init: ClusterSendInit = {}): Promise<ClusterSendResult> {
@@ -154,12 +156,18 @@ export class ClusterSends {
     return dispatch.result.promise
   }
 
-  /** Counts the votes of a cluster again that has contradicted itself. @returns false: it had not */
+  /**
+   * Counts the votes of a cluster again that has contradicted itself.
+   * @returns false: it had not
+   */
   trust(clusterId: string): boolean {
     return this.#untrusted.delete(clusterId)
   }
 
-  /** Asks a program, too, before this node agrees to a message. @returns how to stop */
+  /**
+   * Asks a program, too, before this node agrees to a message.
+   * @returns how to stop
+   */
   decideWith(decide: VoteDecider): () => void {
     return this.#votes.decideWith(decide)
   }
@@ -253,7 +261,10 @@ export class ClusterSends {
     return (rules && (await this.#decide(dispatch))) ?? this.#deliver(dispatch)
   }
 
-  /** Clusters to which nothing may be sent take no part. @returns why there is no other one */
+  /**
+   * Clusters to which nothing may be sent take no part.
+   * @returns why there is no other one
+   */
   #excludeForbidden({ queue, rules, targets }: DispatchRecord): DispatchFailure | undefined {
     const { clusterId, fabric } = this.#deps
     const forbidden = [...targets.values()].filter(
@@ -401,7 +412,10 @@ export class ClusterSends {
       : (this.#problemOf(queue, cluster) ?? 'no way leads there')
   }
 
-  /** Whether this node votes for its cluster: it has the queue, or no other node can be reached that has it. */
+  /**
+   * Whether this node votes for its cluster: it has the queue, or no other node can be reached that
+   * has it.
+   */
   #answersItself(queue: string): boolean {
     const { clusterId, federation, queues } = this.#deps
     return (
@@ -417,7 +431,10 @@ export class ClusterSends {
     return problem && `${entry.node_id} ${problem.text}`
   }
 
-  /** A vote has come. @returns false: no message waits for it */
+  /**
+   * A vote has come.
+   * @returns false: no message waits for it
+   */
   #voted(answer: QueueConsensusVote): boolean {
     const { consensus_id, reason, response_payload, vote, voter_cluster } = answer
     const dispatch = this.#rounds.get(consensus_id)

@@ -43,8 +43,8 @@ export class ClusterVotes {
 
   /**
    * Votes on a message of another cluster: the same each time that a question is asked.
-   * @returns why not; undefined: yes. A promise where votes are stored, which rejects with StorageError: there is no answer then, for the next one
-   * might be another
+   * @returns why not; undefined: yes. A promise where votes are stored, which rejects with
+   *   StorageError: there is no answer then, for the next one might be another
    */
   answer(
     question: QueueConsensusRequest,
@@ -55,7 +55,10 @@ export class ClusterVotes {
     )
   }
 
-  /** Whether a message may come to a queue here. @returns why not; undefined: it may */
+  /**
+   * Whether a message may come to a queue here.
+   * @returns why not; undefined: it may
+   */
   refusal(question: ClusterQuestion): string | undefined {
     const queue = this.#queues?.get(question.queue)
     if (queue === undefined) return `Queue ${question.queue} does not exist`

@@ -1,4 +1,7 @@
-/** A message for the queues of several clusters, on its way: who is asked, who has answered, and who has it. */
+/**
+ * A message for the queues of several clusters, on its way: who is asked, who has answered, and who
+ * has it.
+ */
 import type { ClusterOutcome, ClusterSendFailure, ClusterSendResult } from '../../../wire/index.ts'
 import { agreedShare, type BallotRules, type Voter } from './ballot.ts'
 

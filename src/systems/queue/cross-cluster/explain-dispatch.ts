@@ -1,4 +1,6 @@
-/** Which clusters agreed to a message for several of them, which have it, and why not the others. */
+/**
+ * Which clusters agreed to a message for several of them, which have it, and why not the others.
+ */
 import {
   commands,
   type ExplainedReason,

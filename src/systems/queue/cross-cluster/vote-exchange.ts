@@ -1,4 +1,7 @@
-/** Questions to other clusters whether a message may come, and their votes, as messages of the fabric. */
+/**
+ * Questions to other clusters whether a message may come, and their votes, as messages of the
+ * fabric.
+ */
 import { createHash } from 'node:crypto'
 import { isThenable, type LogScope } from '../../../base/index.ts'
 import type { SystemMessage } from '../../../fabric/index.ts'
@@ -28,7 +31,10 @@ export class VoteExchange {
   readonly #log: LogScope
   readonly #directory: QueueDirectory
   readonly #votes: ClusterVotes
-  /** Another cluster has voted. @returns false: no message of this node waits for it */
+  /**
+   * Another cluster has voted.
+   * @returns false: no message of this node waits for it
+   */
   readonly #voted: (vote: QueueConsensusVote) => boolean
   /** Votes of a cluster that another one speaks for, and those that no message waits for. */
   ignored = 0
@@ -47,7 +53,10 @@ export class VoteExchange {
     this.#voted = voted
   }
 
-  /** @param node of the cluster; undefined: any. @returns whether the question has left */
+  /**
+   * @param node of the cluster; undefined: any.
+   * @returns whether the question has left
+   */
   ask(question: QueueConsensusRequest, node: string | undefined): boolean {
     const to = { cluster: question.target_cluster, node }
     return this.#context.fabric.router.send(messageOf('request', question), to) !== undefined
@@ -123,7 +132,10 @@ export class VoteExchange {
     fabric.router.send(messageOf('vote', ballot), to, from)
   }
 
-  /** Nodes of the Python implementation answer the cluster, and not the node that asked. @returns false: no other node has asked */
+  /**
+   * Nodes of the Python implementation answer the cluster, and not the node that asked.
+   * @returns false: no other node has asked
+   */
   #passToMaker(
     from: string,
     message: FabricMessage,

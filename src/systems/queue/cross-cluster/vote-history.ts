@@ -1,6 +1,6 @@
 /**
- * How this node has voted on messages of other clusters. A question that is asked again gets the same answer, also after a restart: a cluster that
- * contradicts itself loses its vote.
+ * How this node has voted on messages of other clusters. A question that is asked again gets the
+ * same answer, also after a restart: a cluster that contradicts itself loses its vote.
  */
 import { type Env, RecentSet } from '../../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../../storage/index.ts'
@@ -30,7 +30,10 @@ export class VoteHistory {
     this.#no = new RecentSet(env.clock, limits)
   }
 
-  /** Resolves once the votes before the last restart are known; undefined: there are none. @throws StorageError (by way of the promise) */
+  /**
+   * Resolves once the votes before the last restart are known; undefined: there are none.
+   * @throws StorageError (by way of the promise)
+   */
   load(): Promise<void> | undefined {
     const keys = this.#keys()
     if (keys === undefined) return undefined
@@ -48,7 +51,10 @@ export class VoteHistory {
     return this.#no.has(question) ? 'no' : undefined
   }
 
-  /** Resolves when the vote is stored; undefined: at once. @throws StorageError (by way of the promise) */
+  /**
+   * Resolves when the vote is stored; undefined: at once.
+   * @throws StorageError (by way of the promise)
+   */
   add(question: string, vote: 'yes' | 'no'): Promise<void> | undefined {
     this.#remember(question, vote)
     const place = String(this.#place)

@@ -1,11 +1,17 @@
-/** What people change of queues, for the record of who changed what. Creating and sending is the work of programs. */
+/**
+ * What people change of queues, for the record of who changed what. Creating and sending is the
+ * work of programs.
+ */
 import { memberAt } from '../../../base/index.ts'
 import { shellCommand, subjects } from '../../../telemetry/index.ts'
 import { RawJson } from '../../../wire/index.ts'
 import type { ChangesOf, PeoplesChange } from '../../contract/index.ts'
 import type { QUEUE_FUNCTIONS } from './function-parts.ts'
 
-/** @param undo a command that takes the name of the queue. @param action the equal one for operators */
+/**
+ * @param undo a command that takes the name of the queue.
+ * @param action the equal one for operators
+ */
 function changed(done: string, undo?: string, action?: PeoplesChange['action']): ChangesOf {
   return (args, clusterId) => {
     const [queue] = args as readonly [string]

@@ -1,4 +1,7 @@
-/** Functions for consumers: receive messages, then acknowledge or reject each. Those whose work takes long ask for more time, and report progress. */
+/**
+ * Functions for consumers: receive messages, then acknowledge or reject each. Those whose work
+ * takes long ask for more time, and report progress.
+ */
 import { type Call, RunningCall } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { MessageAttempt } from '../core/acknowledgements.ts'

@@ -1,4 +1,7 @@
-/** Functions that change a queue as a whole: pause, resume and purge it, or redrive its dead letters. */
+/**
+ * Functions that change a queue as a whole: pause, resume and purge it, or redrive its dead
+ * letters.
+ */
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { Queue } from '../core/queue.ts'

@@ -1,4 +1,7 @@
-/** How full queues are. The catalog does not carry that, for it changes with each message: the nodes that have the queues are asked. */
+/**
+ * How full queues are. The catalog does not carry that, for it changes with each message: the nodes
+ * that have the queues are asked.
+ */
 import { matchesTopicGlob, withTimeLimit } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
 import type { QueueCounts } from '../../../wire/index.ts'

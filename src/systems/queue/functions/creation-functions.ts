@@ -1,4 +1,7 @@
-/** Functions that decide which node has a queue: one name is one queue of a cluster, unless `local_only` asks for a separate one. */
+/**
+ * Functions that decide which node has a queue: one name is one queue of a cluster, unless
+ * `local_only` asks for a separate one.
+ */
 import type { Call } from '../../../rpc/index.ts'
 import { errorLine, MpregError, type QueueConfig, type QueueEntry } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
@@ -21,7 +24,10 @@ interface Created {
   readonly error_message: string | null
 }
 
-/** How long the caller waits for messages that go to the queue of another node, ms. They arrive there in any case. */
+/**
+ * How long the caller waits for messages that go to the queue of another node, ms. They arrive
+ * there in any case.
+ */
 const MERGE_MS = 5_000
 
 /** Decides which node gets a queue, and makes those of this one. */
@@ -52,7 +58,10 @@ class QueueCreation {
     return this.#afterMerging(queue, await access.onceKnown(answer))
   }
 
-  /** Lets a queue deliver that waits for the node of an older one. @returns undefined: no queue does */
+  /**
+   * Lets a queue deliver that waits for the node of an older one.
+   * @returns undefined: no queue does
+   */
   async release(call: Call, queue: string, config: Partial<QueueConfig> | null): Promise<unknown> {
     const access = this.#access
     const node = this.#nodeWithHeldQueue(queue)
@@ -151,7 +160,10 @@ class QueueCreation {
     }
   }
 
-  /** Linked nodes know of the queue now, and this node of theirs: one may have been made at the same moment. */
+  /**
+   * Linked nodes know of the queue now, and this node of theirs: one may have been made at the same
+   * moment.
+   */
   async #afterMerging(queue: string, answer: Created): Promise<Created> {
     const move = answer.created ? this.#access.joined?.merging?.review(queue) : undefined
     if (move === undefined) return answer

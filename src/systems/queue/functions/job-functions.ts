@@ -1,4 +1,7 @@
-/** Functions for jobs: submit one, ask or wait for its outcome, cancel it, and complete it with a result. */
+/**
+ * Functions for jobs: submit one, ask or wait for its outcome, cancel it, and complete it with a
+ * result.
+ */
 import type { Call } from '../../../rpc/index.ts'
 import {
   encodeJson,

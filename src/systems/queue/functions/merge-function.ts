@@ -1,4 +1,7 @@
-/** The function by which nodes move the messages of a queue, and tell each other which queues are away. */
+/**
+ * The function by which nodes move the messages of a queue, and tell each other which queues are
+ * away.
+ */
 import { forNodes } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { EXCHANGE_FUNCTION } from '../merging/node-questions.ts'

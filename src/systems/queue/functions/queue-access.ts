@@ -1,5 +1,6 @@
 /**
- * Finds the queue that a function is called for. If this node has it, the function runs here; otherwise the call goes to the node that has it.
+ * Finds the queue that a function is called for. If this node has it, the function runs here;
+ * otherwise the call goes to the node that has it.
  */
 import type { Call, Caller } from '../../../rpc/index.ts'
 import { nearestName } from '../../../telemetry/index.ts'
@@ -40,7 +41,11 @@ export interface QueueFunctionsDeps {
   joined(): JoinedQueues | undefined
   /** Undefined: queues are shared in a database, where no two have one name. */
   readonly claims: Claims | undefined
-  /** A consumer asks for messages. @param waits also for those that come later. @returns undefined: consumers are not watched */
+  /**
+   * A consumer asks for messages.
+   * @param waits also for those that come later.
+   * @returns undefined: consumers are not watched
+   */
   asked(queue: string, consumer: string, caller: Caller, waits: boolean): KnownConsumer | undefined
 }
 
@@ -68,7 +73,10 @@ export class QueueAccess {
     return { node_id: this.#deps.host.nodeId(), cluster_id: this.clusterId }
   }
 
-  /** Of the caller's cluster unless another one is named: queues of another cluster are not changed by mistake. */
+  /**
+   * Of the caller's cluster unless another one is named: queues of another cluster are not changed
+   * by mistake.
+   */
   clusterFor(call: Call, named: string | null): string {
     return named ?? call.caller.viewerCluster
   }
@@ -80,13 +88,18 @@ export class QueueAccess {
     return Math.min(asked ?? Number.POSITIVE_INFINITY, roomWithin(bytesMax))
   }
 
-  /** For functions that send messages under another name: rules about queue_send hold for them too. @throws QueueSenderError */
+  /**
+   * For functions that send messages under another name: rules about queue_send hold for them too.
+   * @throws QueueSenderError
+   */
   checkSender({ caller: { viewerCluster }, fun }: Call): void {
     const refusal = this.joined?.fabric.refusalOf(viewerCluster, 'queue_send')
     if (refusal !== undefined) throw new QueueSenderError(fun, viewerCluster, refusal)
   }
 
-  /** Answers a change once linked nodes know of it: the caller's next request may go to one of them. */
+  /**
+   * Answers a change once linked nodes know of it: the caller's next request may go to one of them.
+   */
   onceKnown<T>(result: T): T | Promise<T> {
     return this.joined?.synced()?.then(() => result) ?? result
   }
@@ -125,8 +138,9 @@ export class QueueAccess {
   }
 
   /**
-   * Messages of some queue are being moved from one node to another: what is asked of the queue is for the node that gets them. Only
-   * acknowledgements are for the node from which a consumer has its message.
+   * Messages of some queue are being moved from one node to another: what is asked of the queue is
+   * for the node that gets them. Only acknowledgements are for the node from which a consumer has
+   * its message.
    */
   #atMoving<T>(
     merging: QueueMerging,
@@ -154,7 +168,11 @@ export class QueueAccess {
     return others.length === 0 ? run(queue) : settleAnywhere(run(queue), kwargs(), others, ask)
   }
 
-  /** Calls the function on another node. @param cluster of the node, in case only hubs know it: then it is taken to offer what this node does */
+  /**
+   * Calls the function on another node.
+   * @param cluster of the node, in case only hubs know it: then it is taken to offer what this node
+   *   does
+   */
   async askNode(
     node: string,
     call: Call,

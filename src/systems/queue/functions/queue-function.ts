@@ -14,8 +14,8 @@ const CHECKS: Readonly<Record<string, typeof checkCount>> = {
 }
 
 /**
- * @param params between the name of the queue and `local_only`. A `target_cluster` that is left out is that of the caller, and `max_bytes` is never
- * more than the caller's connection carries
+ * @param params between the name of the queue and `local_only`. A `target_cluster` that is left out
+ *   is that of the caller, and `max_bytes` is never more than the caller's connection carries
  * @param run is called on the node that has the queue, with the values of `params`
  * @param more.admit throws where the caller may not do this
  */

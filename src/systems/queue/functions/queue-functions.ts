@@ -1,6 +1,7 @@
 /**
- * Queues as functions, so that any client can use them, whatever its language and without a library of its own. A node that has queues offers
- * them; a call about a queue of another node is passed on to it ({@link QueueAccess.at}).
+ * Queues as functions, so that any client can use them, whatever its language and without a library
+ * of its own. A node that has queues offers them; a call about a queue of another node is passed on
+ * to it ({@link QueueAccess.at}).
  */
 
 import type { SystemFunction } from '../../contract/index.ts'
@@ -19,7 +20,10 @@ import { sendFunctions } from './send-functions.ts'
 import { topicFunctions } from './topic-functions.ts'
 import { transactionFunction } from './transaction-function.ts'
 
-/** @returns the functions, and the part of them that works between calls: its node starts and closes it */
+/**
+ * @returns the functions, and the part of them that works between calls: its node starts and closes
+ *   it
+ */
 export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly functions: SystemFunction[]
   readonly jobs: NodeJobs

@@ -1,4 +1,7 @@
-/** Messages on their way to a consumer, as the JSON text of its answer. They are most of what a busy queue sends, so they are printed field by field. */
+/**
+ * Messages on their way to a consumer, as the JSON text of its answer. They are most of what a busy
+ * queue sends, so they are printed field by field.
+ */
 import {
   type ConcreteQueueOptions,
   encodeJson,

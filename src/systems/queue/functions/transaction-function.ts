@@ -1,4 +1,7 @@
-/** The node's part of a send within the PostgreSQL transaction of a program: see transactional-send.ts of the client. */
+/**
+ * The node's part of a send within the PostgreSQL transaction of a program: see
+ * transactional-send.ts of the client.
+ */
 import type { Call } from '../../../rpc/index.ts'
 import { encodeJson, type QueueSendOptions, RawJson } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'

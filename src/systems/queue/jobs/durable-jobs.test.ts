@@ -12,7 +12,10 @@ const ONE = new RawJson('1')
 const after = [{ queue_name: 'q', job_id: 'a' }]
 const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after, results: {} }
 
-/** A run of a node with one queue. @param writesLeft the storage loses all writes after so many, as if the node had been killed */
+/**
+ * A run of a node with one queue.
+ * @param writesLeft the storage loses all writes after so many, as if the node had been killed
+ */
 function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY, more = {}) {
   const env = createVirtualEnv({ seed: 1 })
   let left = writesLeft

@@ -1,8 +1,10 @@
 /**
- * Releases jobs that wait for other jobs. The node that has a blocked job asks the queues of its dependencies for their outcomes, as a sender would.
- * The other queues need not know of it, so there is nothing to hand over when either side restarts: the stored job says what to ask.
+ * Releases jobs that wait for other jobs. The node that has a blocked job asks the queues of its
+ * dependencies for their outcomes, as a sender would. The other queues need not know of it, so
+ * there is nothing to hand over when either side restarts: the stored job says what to ask.
  *
- * Each step can be repeated. Nodes that share a queue all take them, and the queue accepts the message once.
+ * Each step can be repeated. Nodes that share a queue all take them, and the queue accepts the
+ * message once.
  */
 import { backOff, type Env, type LogScope, LongPolls } from '../../../base/index.ts'
 import {
@@ -17,7 +19,11 @@ import type { Queue } from '../core/queue.ts'
 import { QueueNotFoundError } from '../functions/queue-access.ts'
 import { type BlockedJob, jobOptions, jobReport } from './job-store.ts'
 
-/** Waits for jobs of a queue, wherever it is. @returns those that have ended. @throws QueueNotFoundError, and whatever keeps the answer away */
+/**
+ * Waits for jobs of a queue, wherever it is.
+ * @returns those that have ended.
+ * @throws QueueNotFoundError, and whatever keeps the answer away
+ */
 export type AwaitJobs = (
   queue: string,
   ids: readonly string[],
@@ -136,7 +142,10 @@ export class JobDependencies {
     }
   }
 
-  /** Takes a job from what is stored of it to its release or failure. @throws what keeps it from that for now */
+  /**
+   * Takes a job from what is stored of it to its release or failure.
+   * @throws what keeps it from that for now
+   */
   async #advance(job: Followed): Promise<void> {
     const { id, queue, stopped } = job
     for (;;) {

@@ -1,8 +1,9 @@
 /**
- * The records of the jobs of a queue that one node has. The queue reports here what happens to each message; for one that is no job, that costs one
- * look at its headers.
+ * The records of the jobs of a queue that one node has. The queue reports here what happens to each
+ * message; for one that is no job, that costs one look at its headers.
  *
- * All records are in memory. A durable queue also passes each change to its journal, which writes it together with the change of the message.
+ * All records are in memory. A durable queue also passes each change to its journal, which writes
+ * it together with the change of the message.
  */
 import { type Cancel, copiedText, type Env } from '../../../base/index.ts'
 import { readIntact } from '../../../storage/index.ts'
@@ -68,7 +69,10 @@ export class JobRecords {
   /** Set while there are records. */
   #cancelTidying: Cancel | undefined
 
-  /** Loads the records of earlier runs. @throws StorageError */
+  /**
+   * Loads the records of earlier runs.
+   * @throws StorageError
+   */
   constructor(init: JobRecordsInit) {
     const { env, name, place } = init
     this.#init = init
@@ -106,8 +110,8 @@ export class JobRecords {
   // --- what the queue reports ---
 
   /**
-   * Whether a message may enter the queue. That of a cancelled or completed job may not: it was being stored while the job was cancelled, or was
-   * sent a second time after a crash.
+   * Whether a message may enter the queue. That of a cancelled or completed job may not: it was
+   * being stored while the job was cancelled, or was sent a second time after a crash.
    */
   admits(message: QueueMessage): boolean {
     if (!isJob(message)) return true
@@ -115,7 +119,11 @@ export class JobRecords {
     return state !== 'cancelled' && state !== 'completed'
   }
 
-  /** A message has entered the queue: it is new, a redriven dead letter, or comes from another queue. @param row its number in the store */
+  /**
+   * A message has entered the queue: it is new, a redriven dead letter, or comes from another
+   * queue.
+   * @param row its number in the store
+   */
   entered(message: QueueMessage, row: number | undefined): void {
     if (!isJob(message)) return
     const { message_id: id } = message

@@ -1,4 +1,7 @@
-/** Answers the question how the jobs of one queue of this node stand: at once, or as soon as one changes. */
+/**
+ * Answers the question how the jobs of one queue of this node stand: at once, or as soon as one
+ * changes.
+ */
 import type { Env } from '../../../base/index.ts'
 import { encodeJson, isOpenJob, type JobReport } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
@@ -8,7 +11,10 @@ import { jobReport } from './job-store.ts'
 
 export interface StatusRequest {
   readonly ids: readonly string[]
-  /** 0: all jobs are reported at once. Otherwise only those that have ended or have another version, as soon as there is one. */
+  /**
+   * 0: all jobs are reported at once. Otherwise only those that have ended or have another version,
+   * as soon as there is one.
+   */
   readonly waitMs: number
   /** What the caller has seen, by id. Of other jobs it wants only the end. */
   readonly versions: Readonly<Record<string, string>>
@@ -32,7 +38,10 @@ export class JobReports {
     this.#access = access
   }
 
-  /** @param signal ends the wait. @throws StorageError, TooManyJobWaitersError (by way of the promise) */
+  /**
+   * @param signal ends the wait.
+   * @throws StorageError, TooManyJobWaitersError (by way of the promise)
+   */
   async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<JobReport[]> {
     const reports =
       request.waitMs === 0
@@ -41,7 +50,10 @@ export class JobReports {
     return fitting(reports, request.bytesMax)
   }
 
-  /** One for each id. @throws StorageError (by way of the promise) */
+  /**
+   * One for each id.
+   * @throws StorageError (by way of the promise)
+   */
   async now(queue: Queue, ids: readonly string[]): Promise<JobReport[]> {
     const reports = await queue.jobs.reports(ids)
     const isMerging = (this.#access.joined?.merging?.partsOf(queue.name).length ?? 0) > 0

@@ -1,6 +1,7 @@
 /**
- * Finds jobs in the fabric. Mostly one queue has the name, and that is asked. Where there are several, as with a queue for each machine or before a
- * merge, a job may be in any of them: then all are asked, and a job is unknown only if all have answered so.
+ * Finds jobs in the fabric. Mostly one queue has the name, and that is asked. Where there are
+ * several, as with a queue for each machine or before a merge, a job may be in any of them: then
+ * all are asked, and a job is unknown only if all have answered so.
  */
 import { copiedText, type Env } from '../../../base/index.ts'
 import { type Call, ownCall } from '../../../rpc/index.ts'
@@ -22,9 +23,15 @@ import { queueOf } from '../remote/listing.ts'
 import { endsWait, fitting, type JobReports, type StatusRequest } from './job-reports.ts'
 
 const STATUS = 'queue_job_status'
-/** For one of several nodes to say whether it has a job. It may have failed without this node knowing yet. */
+/**
+ * For one of several nodes to say whether it has a job. It may have failed without this node
+ * knowing yet.
+ */
 const FIND_MS = 5_000
-/** Of several reports on a job, the highest counts. During a merge, a queue reports jobs that it does not know as waiting. */
+/**
+ * Of several reports on a job, the highest counts. During a merge, a queue reports jobs that it
+ * does not know as waiting.
+ */
 const WEIGHTS = { none: 0, unknown: 1, waiting: 2, open: 3, ended: 4 }
 
 /** A queue of this node, or of another one. */
@@ -50,7 +57,10 @@ export class JobSearch {
     this.#reports = reports
   }
 
-  /** @param isLocal only a queue of this node counts. @throws QueueNotFoundError, QueueUnreachableError, and what a node answers */
+  /**
+   * @param isLocal only a queue of this node counts.
+   * @throws QueueNotFoundError, QueueUnreachableError, and what a node answers
+   */
   async status(
     name: string,
     isLocal: boolean,
@@ -78,7 +88,10 @@ export class JobSearch {
     return found.holder
   }
 
-  /** Calls the function of `call` at the node of a queue. @throws QueueUnreachableError */
+  /**
+   * Calls the function of `call` at the node of a queue.
+   * @throws QueueUnreachableError
+   */
   askNode(entry: QueueEntry, call: Call, kwargs: Readonly<Record<string, unknown>>) {
     const { cluster_id: cluster, node_id: node, queue_name: name } = entry
     const away = this.#access.joined?.absent.lately(name).find((one) => one.entry.node_id === node)
@@ -134,7 +147,10 @@ export class JobSearch {
     }
   }
 
-  /** Asks all holders how the jobs stand. @param enough weight of a report after which the others need not be waited for */
+  /**
+   * Asks all holders how the jobs stand.
+   * @param enough weight of a report after which the others need not be waited for
+   */
   async #find(
     holders: readonly Holder[],
     call: Call,
@@ -184,7 +200,10 @@ function weightOf(report: JobReport | undefined): number {
   return isOpenJob(state) ? WEIGHTS.open : WEIGHTS.ended
 }
 
-/** False where the caller can not have a job: on a node of a release without jobs, or one that refuses its cluster. */
+/**
+ * False where the caller can not have a job: on a node of a release without jobs, or one that
+ * refuses its cluster.
+ */
 function mayHideJobs(error: unknown): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return false
   return !String(error).includes(`it offers no ${STATUS}`)

@@ -1,8 +1,10 @@
 /**
- * What a queue knows of its jobs. A job is a message with the header {@link JOB_HEADER}, and a record beside it that outlives the message. The record
- * changes in the same transaction as the message, so no crash leaves an acknowledged job without its outcome.
+ * What a queue knows of its jobs. A job is a message with the header {@link JOB_HEADER}, and a
+ * record beside it that outlives the message. The record changes in the same transaction as the
+ * message, so no crash leaves an acknowledged job without its outcome.
  *
- * A job that waits for others is a record only. It holds the message until job-dependencies.ts sends it to the queue.
+ * A job that waits for others is a record only. It holds the message until job-dependencies.ts
+ * sends it to the queue.
  *
  * There are two implementations, as of `Queue`: local-jobs.ts and shared-jobs.ts.
  */
@@ -22,7 +24,10 @@ import {
 export interface JobStore {
   /** One for each id, in their order. */
   reports(ids: readonly string[]): Promise<JobReport[]>
-  /** Calls the listener when one of these jobs may have changed, and when the queue closes. @throws TooManyJobWaitersError */
+  /**
+   * Calls the listener when one of these jobs may have changed, and when the queue closes.
+   * @throws TooManyJobWaitersError
+   */
   watch(ids: readonly string[], listener: () => void): Cancel
   /** Acknowledges a job with its result. False as of `Queue.acknowledge`. */
   complete(
@@ -34,17 +39,26 @@ export interface JobStore {
   /** Ends a job that is blocked, waits or runs. False: it had ended, or is unknown. */
   cancel(id: string, reason: string): Promise<boolean>
 
-  /** Adds a job that waits for others, unless one has its id. @returns why the queue does not take it */
+  /**
+   * Adds a job that waits for others, unless one has its id.
+   * @returns why the queue does not take it
+   */
   block(id: string, job: BlockedJob): Promise<string | undefined>
   /** Undefined: the job is not blocked. */
   blockedJob(id: string): Promise<BlockedJob | undefined>
-  /** Keeps results for a blocked job: their own queues may drop them before its last dependency completes. */
+  /**
+   * Keeps results for a blocked job: their own queues may drop them before its last dependency
+   * completes.
+   */
   saveResults(id: string, results: BlockedJob['results']): Promise<void>
   /** The queue has accepted the message of a blocked job, now or before a crash. */
   released(id: string): void
   /** Fails a job, if it is still blocked. */
   failBlocked(id: string, error: string): Promise<void>
-  /** Calls the listener with each job that is blocked, and from then on with each change. A store has one listener. */
+  /**
+   * Calls the listener with each job that is blocked, and from then on with each change. A store
+   * has one listener.
+   */
   followBlocked(listener: BlockedListener): void
 
   /** Of a shared queue, as of the last look at the database. */
@@ -55,7 +69,9 @@ export type BlockedListener = (id: string, isBlocked: boolean) => void
 
 /** Stored as JSON. */
 export interface BlockedJob {
-  /** Under which its message is sent: the queue accepts it once, however many nodes or runs send it. */
+  /**
+   * Under which its message is sent: the queue accepts it once, however many nodes or runs send it.
+   */
   readonly repeatKey: string
   readonly topic: string
   /** JSON text. */
@@ -82,7 +98,10 @@ export function isJob({ options }: QueueMessage): boolean {
   return options.headers[JOB_HEADER] !== undefined
 }
 
-/** The options of the message of a job. @param results JSON texts */
+/**
+ * The options of the message of a job.
+ * @param results JSON texts
+ */
 export function jobOptions(given: QueueSendOptions, results: readonly string[]): QueueSendOptions {
   return { ...given, headers: { ...given.headers, [JOB_HEADER]: `[${results.join(',')}]` } }
 }

@@ -42,7 +42,10 @@ export class LocalJobs implements JobStore {
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
   }
 
-  /** Resolves once what it reports is stored, and rejects while that fails: callers must not act on an outcome that a crash could undo. */
+  /**
+   * Resolves once what it reports is stored, and rejects while that fails: callers must not act on
+   * an outcome that a crash could undo.
+   */
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     this.#endLost(ids)
     const reports = ids.map((id) => this.#report(id))
@@ -158,8 +161,8 @@ export class LocalJobs implements JobStore {
   }
 
   /**
-   * Ends jobs whose message has gone unseen: the store removes expired messages without reading them, and a release without jobs may have had the
-   * storage meanwhile.
+   * Ends jobs whose message has gone unseen: the store removes expired messages without reading
+   * them, and a release without jobs may have had the storage meanwhile.
    */
   #endLost(ids: Iterable<string>): void {
     const { config, isClosed, messages, reserved } = this.#state

@@ -1,4 +1,7 @@
-/** What a node does for callers with jobs: it accepts them, reports and cancels them wherever they are, and releases those that wait for others. */
+/**
+ * What a node does for callers with jobs: it accepts them, reports and cancels them wherever they
+ * are, and releases those that wait for others.
+ */
 import type { Env } from '../../../base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../rpc/index.ts'
 import {
@@ -33,7 +36,10 @@ export interface SubmitAnswer {
 
 /** Of a call that waits, for its answer to arrive. */
 const ANSWER_MS = 5_000
-/** After its start, a node may not know all queues of a name yet. Until then no job fails because its dependency is unknown. */
+/**
+ * After its start, a node may not know all queues of a name yet. Until then no job fails because
+ * its dependency is unknown.
+ */
 const JOINING_MS = 30_000
 
 export class NodeJobs {
@@ -43,7 +49,10 @@ export class NodeJobs {
   readonly #reports: JobReports
   readonly search: JobSearch
   readonly #dependencies: JobDependencies
-  /** Of the calls that wait for dependencies: each has its own, for a signal warns of more than ten listeners. */
+  /**
+   * Of the calls that wait for dependencies: each has its own, for a signal warns of more than ten
+   * listeners.
+   */
   readonly #calls = new Set<AbortController>()
   /** Monotonic. */
   #startedMs = 0
@@ -77,7 +86,10 @@ export class NodeJobs {
     for (const call of this.#calls) call.abort(new Error('the node stops'))
   }
 
-  /** A job whose id the queue knows is not submitted again. @throws QueueOptionError, StorageError (by way of the promise) */
+  /**
+   * A job whose id the queue knows is not submitted again.
+   * @throws QueueOptionError, StorageError (by way of the promise)
+   */
   async submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
     if (id !== null && (await isKnown(queue, id))) return { job_id: id, error_message: null }
@@ -85,8 +97,8 @@ export class NodeJobs {
     const all = jobOptions(options, [])
     const sent = await queue.durably.send(topic, payload, 'at_least_once', all, id ?? undefined)
     const { error_message: refusal, message_id: sentId } = sent
-    // A queue on disk writes the record after the message, and answers `reports` once it has. Without the record, a job would be unknown after a
-    // crash until the node reads its message.
+    // A queue on disk writes the record after the message, and answers `reports` once it has.
+    // Without the record, a job would be unknown after a crash until the node reads its message.
     if (refusal === null && queue.shared === undefined) await queue.jobs.reports([])
     if (refusal !== null || id === null || (await isKnown(queue, sentId)))
       return { job_id: sentId, error_message: refusal }
@@ -94,7 +106,10 @@ export class NodeJobs {
     return { job_id: id, error_message: problem }
   }
 
-  /** @returns `{cancelled, state}`. @throws JobMovingError, and as {@link JobSearch.status} does */
+  /**
+   * @returns `{cancelled, state}`.
+   * @throws JobMovingError, and as {@link JobSearch.status} does
+   */
   async cancel(name: string, isLocal: boolean, call: Call, id: string, reason: string) {
     const holder = await this.search.holderOf(name, isLocal, call, id)
     if ('entry' in holder) return this.search.askNode(holder.entry, call, { job_id: id, reason })

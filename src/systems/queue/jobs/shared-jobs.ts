@@ -1,6 +1,7 @@
 /**
- * The jobs of a queue that nodes share in PostgreSQL. The database keeps their records up to date (storage/postgres/job-schema.ts). A node looks at
- * the jobs that are watched whenever it is woken for the queue, and twice a second.
+ * The jobs of a queue that nodes share in PostgreSQL. The database keeps their records up to date
+ * (storage/postgres/job-schema.ts). A node looks at the jobs that are watched whenever it is woken
+ * for the queue, and twice a second.
  */
 import type { Cancel } from '../../../base/index.ts'
 import type { SharedJob, SharedJobCounts, SharedQueueStore } from '../../../storage/index.ts'
@@ -63,7 +64,10 @@ export class SharedJobs implements JobStore {
     return this.#watchers.add(ids, listener)
   }
 
-  /** The result counts only if the same attempt is acknowledged: if the node fails between the two steps, the job runs again. */
+  /**
+   * The result counts only if the same attempt is acknowledged: if the node fails between the two
+   * steps, the job runs again.
+   */
   async complete(
     id: string,
     consumer: string,
@@ -144,7 +148,10 @@ export class SharedJobs implements JobStore {
       this.#queue.changed()
   }
 
-  /** The queue was purged. @returns how many jobs were blocked */
+  /**
+   * The queue was purged.
+   * @returns how many jobs were blocked
+   */
   async removeBlocked(): Promise<number> {
     const removed = await this.#store.endBlocked(this.#queue.number, null, 'removed', null)
     for (const id of this.#blocked) this.#setBlocked(id, false)
@@ -159,7 +166,8 @@ export class SharedJobs implements JobStore {
   }
 
   /**
-   * Learns of the jobs that other nodes have blocked or released. Every node follows every blocked job, so none depends on the node that took it.
+   * Learns of the jobs that other nodes have blocked or released. Every node follows every blocked
+   * job, so none depends on the node that took it.
    * @param counts undefined: the queue has neither blocked jobs nor outcomes
    */
   async review(counts: SharedJobCounts | undefined): Promise<void> {

@@ -1,4 +1,7 @@
-/** What makes a queue of one node fair: its ready messages take turns by `fair_key`, within the limits for each key. */
+/**
+ * What makes a queue of one node fair: its ready messages take turns by `fair_key`, within the
+ * limits for each key.
+ */
 import type { Env } from '../../../base/index.ts'
 import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
 import type { RoundScheduler } from '../core/round-scheduler.ts'

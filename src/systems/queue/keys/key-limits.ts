@@ -1,6 +1,7 @@
 /**
- * How many messages of one key may be in flight (`max_in_flight_per_key`), and how fast they may be delivered (`max_deliveries_per_second_per_key`).
- * A key is remembered only while it has a message in flight, or its latest delivery still counts for the rate.
+ * How many messages of one key may be in flight (`max_in_flight_per_key`), and how fast they may be
+ * delivered (`max_deliveries_per_second_per_key`). A key is remembered only while it has a message
+ * in flight, or its latest delivery still counts for the rate.
  */
 import { type DeadlineHandle, DeadlineQueue, type Env, TransientMap } from '../../../base/index.ts'
 import type { HeldKey, QueueConfig } from '../../../wire/index.ts'
@@ -16,7 +17,10 @@ interface KeyUse {
 
 /** Timers are late: so much is made up for. */
 const LATENESS_MS = 20
-/** Keys whose latest delivery counts for the rate. At this number all deliveries wait, for a forgotten key could exceed its rate. */
+/**
+ * Keys whose latest delivery counts for the rate. At this number all deliveries wait, for a
+ * forgotten key could exceed its rate.
+ */
 const PACED_KEYS_MAX = 100_000
 
 export class KeyLimits {

@@ -1,4 +1,7 @@
-/** Which queues take messages with a `replace_key` or a `fair_key`. A key is never accepted and then ignored. */
+/**
+ * Which queues take messages with a `replace_key` or a `fair_key`. A key is never accepted and then
+ * ignored.
+ */
 import type { QueueConfig, QueueEntry, QueueSendOptions } from '../../../wire/index.ts'
 import { QueueOptionError } from '../core/errors.ts'
 
@@ -19,7 +22,10 @@ export function hasKeyLimits(config: QueueConfig): boolean {
   return (config.max_in_flight_per_key ?? config.max_deliveries_per_second_per_key ?? null) !== null
 }
 
-/** For the metadata of a queue in the catalog. Older nodes announce none, and would drop these options from a request. */
+/**
+ * For the metadata of a queue in the catalog. Older nodes announce none, and would drop these
+ * options from a request.
+ */
 export function announcedKeys(config: QueueConfig): string {
   return isFair(config) ? KEY_OPTIONS.join() : 'replace_key'
 }
@@ -32,7 +38,10 @@ export function unfairProblem(queue: string): string {
   return `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`
 }
 
-/** For a recurring message, which has no sender to reject later. @throws QueueOptionError */
+/**
+ * For a recurring message, which has no sender to reject later.
+ * @throws QueueOptionError
+ */
 export function checkFairKey(queue: string, config: QueueConfig, options: QueueSendOptions): void {
   const { fair_key: key = null } = options
   if (key === null || isFair(config)) return
@@ -44,7 +53,10 @@ export function checkFairKey(queue: string, config: QueueConfig, options: QueueS
   )
 }
 
-/** Why a message can not go to the queue of another node; undefined: it can. @param entry undefined: nothing is known of the queue */
+/**
+ * Why a message can not go to the queue of another node; undefined: it can.
+ * @param entry undefined: nothing is known of the queue
+ */
 export function remoteKeyProblem(
   queue: string,
   options: QueueSendOptions,

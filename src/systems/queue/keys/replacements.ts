@@ -1,8 +1,9 @@
 /**
- * Removes the message that a new one with the same `replace_key` takes the place of (debounce), in a queue of one node. Only a message that was never
- * delivered is replaced.
+ * Removes the message that a new one with the same `replace_key` takes the place of (debounce), in
+ * a queue of one node. Only a message that was never delivered is replaced.
  *
- * The new message is always accepted first. A crash before its sender has the answer may leave both messages, and never none.
+ * The new message is always accepted first. A crash before its sender has the answer may leave both
+ * messages, and never none.
  */
 import type { Added } from '../../../storage/index.ts'
 import type { QueueMessage } from '../../../wire/index.ts'
@@ -22,7 +23,10 @@ const STALE_MAX = 64
 export class Replacements {
   readonly #state: LocalQueueState
   readonly #contents: Contents
-  /** The latest message of each key, where no store knows it. Keys of ended messages are removed before they outnumber the messages. */
+  /**
+   * The latest message of each key, where no store knows it. Keys of ended messages are removed
+   * before they outnumber the messages.
+   */
   readonly #latest = new Map<string, Identity>()
 
   constructor(state: LocalQueueState, contents: Contents) {
@@ -47,7 +51,10 @@ export class Replacements {
       if (this.#replaceable(latest) === undefined) this.#latest.delete(each)
   }
 
-  /** A durable queue has stored a message with a key. @returns whether the journal has to write what became of the other message */
+  /**
+   * A durable queue has stored a message with a key.
+   * @returns whether the journal has to write what became of the other message
+   */
   stored({ previous }: Added): boolean {
     if (previous === undefined) return false
     if (!previous.isRemoved) return this.#remove({ messageId: previous.name, order: previous.id })

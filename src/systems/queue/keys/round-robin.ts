@@ -1,6 +1,7 @@
 /**
- * Messages that are ready, in one lane for each `fair_key`. The lanes take turns, one delivery each; within a lane the order is that of any queue. A
- * lane that a limit holds leaves the rotation, and costs nothing until it is released.
+ * Messages that are ready, in one lane for each `fair_key`. The lanes take turns, one delivery
+ * each; within a lane the order is that of any queue. A lane that a limit holds leaves the
+ * rotation, and costs nothing until it is released.
  */
 import { LinkedList, type ListHandle, TransientMap } from '../../../base/index.ts'
 import { MessageHeap } from '../core/message-heap.ts'
@@ -58,7 +59,10 @@ export class RoundRobin {
     return undefined
   }
 
-  /** Removes what {@link first} has just returned. Its lane stays first until {@link endTurn}: the message may come back undelivered. */
+  /**
+   * Removes what {@link first} has just returned. Its lane stays first until {@link endTurn}: the
+   * message may come back undelivered.
+   */
   takeFirst(): void {
     if (this.#rotation.first?.messages.takeFirst() !== undefined) this.size--
   }
@@ -86,7 +90,10 @@ export class RoundRobin {
     if (lane.messages.size === 0) this.#close(lane)
   }
 
-  /** Empties all lanes. @returns their messages in no order */
+  /**
+   * Empties all lanes.
+   * @returns their messages in no order
+   */
   takeAll(): StoredMessage[] {
     const lanes = this.#lanes.values()
     for (const lane of lanes) this.#close(lane)
@@ -94,7 +101,10 @@ export class RoundRobin {
     return lanes.flatMap(({ messages }) => messages.takeAll())
   }
 
-  /** About so many of the next messages, in the order of delivery unless a limit intervenes. They stay. */
+  /**
+   * About so many of the next messages, in the order of delivery unless a limit intervenes. They
+   * stay.
+   */
   upcoming(count: number): StoredMessage[] {
     const lanes = this.#rotation.values(count)
     const depth = Math.ceil(count / Math.max(1, lanes.length))

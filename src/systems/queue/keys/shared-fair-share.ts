@@ -1,4 +1,7 @@
-/** What a node knows of the keys of a fair queue in PostgreSQL. The database chooses whose turn it is. */
+/**
+ * What a node knows of the keys of a fair queue in PostgreSQL. The database chooses whose turn it
+ * is.
+ */
 import type { SharedKeyLimits, SharedQueueStore } from '../../../storage/index.ts'
 import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
 import { HELD_KEYS_LISTED, hasKeyLimits } from './key-options.ts'
@@ -29,7 +32,10 @@ export class SharedFairShare {
     return this.#looks > 0
   }
 
-  /** Never rejects: what fails is done the next time. @param ready messages that wait and are not delayed */
+  /**
+   * Never rejects: what fails is done the next time.
+   * @param ready messages that wait and are not delayed
+   */
   look(ready: number): Promise<unknown> {
     this.#looks++
     this.#looking = this.#looking

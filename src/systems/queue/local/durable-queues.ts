@@ -1,4 +1,7 @@
-/** Queues for programs that do not want to be held up: each answer is a promise, which resolves when the queue has stored what it says. */
+/**
+ * Queues for programs that do not want to be held up: each answer is a promise, which resolves when
+ * the queue has stored what it says.
+ */
 import type {
   QueueConfig,
   QueueMessageGuarantee,
@@ -14,7 +17,10 @@ type Answered<F extends (...args: never[]) => unknown> = (
   ...args: Parameters<F>
 ) => Promise<Awaited<ReturnType<F>>>
 
-/** @param payload a value, or its JSON text as RawJson; @param id and `repeatKey` as of {@link Queue.send} */
+/**
+ * @param payload a value, or its JSON text as RawJson
+ * @param id and `repeatKey` as of {@link Queue.send}
+ */
 export type SendToQueue<Answer> = (
   name: string,
   topic: string,
@@ -48,7 +54,10 @@ export interface QueueChanges<Answer, Scheduled> {
    * @throws QueueRouteError for a pattern that is none, or one too many
    */
   routeTopic(pattern: string, name: string, guarantee?: QueueMessageGuarantee): Answer
-  /** The same, but the queue shares what is published with other queues of this node that have the pattern and the strategy. */
+  /**
+   * The same, but the queue shares what is published with other queues of this node that have the
+   * pattern and the strategy.
+   */
   shareTopic(
     pattern: string,
     name: string,
@@ -59,7 +68,8 @@ export interface QueueChanges<Answer, Scheduled> {
   unrouteTopic(pattern: string, name: string): Answer
   /**
    * From now on the queue gets a message at each time that a cron expression names.
-   * @returns undefined when there is no such queue. @throws QueueScheduleError, QueueOptionError
+   * @returns undefined when there is no such queue.
+   * @throws QueueScheduleError, QueueOptionError
    */
   schedule(name: string, init: ScheduleInit): Scheduled
   /** False when there was no such schedule. */

@@ -20,18 +20,21 @@ import { createQueues, type Queues } from './queues.ts'
 /** The queues of this node, and the way to those of others. */
 export interface NodeQueues extends Queues {
   /**
-   * Sends to a queue wherever it is. Resolves when its node has the message, or with why it has not.
+   * Sends to a queue wherever it is. Resolves when its node has the message, or with why it has
+   * not.
    * @throws QueueOptionError, EncodingError, and Error before the start (by way of the promise)
    */
   sendAnywhere(queue: string, payload: unknown, init?: RemoteSendInit): Promise<QueueSendResult>
   /**
-   * Delivers here the messages of all queues with a matching name, wherever they are, and of those that are made later.
+   * Delivers here the messages of all queues with a matching name, wherever they are, and of those
+   * that are made later.
    * @returns ends the subscription
    * @throws TooManySubscriptionsError, and Error before the start
    */
   subscribeAnywhere(init: GlobalSubscriptionInit): () => void
   /**
-   * Sends a message to the queues of that name in several clusters: to all at once, or with `quorum` only if enough of them agree.
+   * Sends a message to the queues of that name in several clusters: to all at once, or with
+   * `quorum` only if enough of them agree.
    * @throws QueueOptionError, EncodingError, and Error before the start (by way of the promise)
    */
   sendToClusters(
@@ -39,18 +42,29 @@ export interface NodeQueues extends Queues {
     payload: unknown,
     init?: ClusterSendInit,
   ): Promise<ClusterSendResult>
-  /** Counts the votes of a cluster again that has contradicted itself; false when it had not. @throws Error before the start */
+  /**
+   * Counts the votes of a cluster again that has contradicted itself; false when it had not.
+   * @throws Error before the start
+   */
   trustCluster(clusterId: string): boolean
   /**
-   * Asks `decide`, too, before this node agrees to a message that other clusters vote on. It answers why not; undefined: it agrees.
-   * @returns how to stop asking. @throws Error before the start
+   * Asks `decide`, too, before this node agrees to a message that other clusters vote on. It
+   * answers why not; undefined: it agrees.
+   * @returns how to stop asking.
+   * @throws Error before the start
    */
   decideVotes(decide: VoteDecider): () => void
-  /** Whether there is such a queue, here or elsewhere. @param waitMs until one is announced; 0: only what linked nodes have announced already */
+  /**
+   * Whether there is such a queue, here or elsewhere.
+   * @param waitMs until one is announced; 0: only what linked nodes have announced already
+   */
   isKnown(queue: string, waitMs: number): Promise<boolean>
   /** Announced queues whose name matches, by cluster; none before the start. */
   discover(pattern?: string): QueueEntry[]
-  /** Consumers that waited for messages of a queue of this node within the last hour, the latest first. */
+  /**
+   * Consumers that waited for messages of a queue of this node within the last hour, the latest
+   * first.
+   */
   waited(queue: string): readonly QueueConsumer[]
   /** The same, and those who ask without waiting. */
   asked(queue: string): readonly KnownConsumer[]
@@ -111,7 +125,9 @@ export function createNodeQueues(
     return found
   }
 
-  /** Notes that this process made a queue for itself: it does not claim the name for the cluster. */
+  /**
+   * Notes that this process made a queue for itself: it does not claim the name for the cluster.
+   */
   function made(name: string, isNew: boolean): boolean {
     if (isNew) claims?.noteMade(name)
     return isNew

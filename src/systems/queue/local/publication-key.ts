@@ -1,6 +1,7 @@
 /**
- * By what a publication is known when it comes again: a client that got no answer repeats it, maybe at another node. An id alone is not enough:
- * publishers choose it, and may use it for several topics.
+ * By what a publication is known when it comes again: a client that got no answer repeats it, maybe
+ * at another node. An id alone is not enough: publishers choose it, and may use it for several
+ * topics.
  */
 import { createHash } from 'node:crypto'
 import type { Message } from '../../../wire/index.ts'

@@ -1,6 +1,6 @@
 /**
- * The queues of a node, by name: made, looked up, counted and ended here. Sending to a name that is not there makes a queue if the
- * configuration says so, and nothing else ever does.
+ * The queues of a node, by name: made, looked up, counted and ended here. Sending to a name that is
+ * not there makes a queue if the configuration says so, and nothing else ever does.
  */
 
 import { type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
@@ -54,7 +54,10 @@ class QueueNameError extends MpregError {
 }
 
 export interface QueuesDeps {
-  /** Chooses who enqueues a recurring message that several have: among the processes of a machine, and in a coordination group. */
+  /**
+   * Chooses who enqueues a recurring message that several have: among the processes of a machine,
+   * and in a coordination group.
+   */
   readonly arbiter?: Pick<SystemHost, 'claimOnMachine' | 'coordination'>
   readonly env: Env
   readonly exchange: Pick<Exchange, 'subscribe' | 'unsubscribe'>
@@ -63,12 +66,18 @@ export interface QueuesDeps {
   /** Most bytes of a message; default: there is no limit. */
   readonly messageBytesMax?: number
   readonly observer?: QueueObserver | undefined
-  /** Where queues are kept, asked for when the first one is needed; default, and where it answers undefined: in memory only. */
+  /**
+   * Where queues are kept, asked for when the first one is needed; default, and where it answers
+   * undefined: in memory only.
+   */
   readonly storage?: (() => Pick<Storage, 'keys' | 'now' | 'queues'> | undefined) | undefined
   readonly sharing?: TopicRoutesDeps['sharing']
 }
 
-/** With a storage, whatever changes queues or messages holds up the node until it is stored, and throws StorageError when it can not be. */
+/**
+ * With a storage, whatever changes queues or messages holds up the node until it is stored, and
+ * throws StorageError when it can not be.
+ */
 export interface Queues {
   /**
    * Makes a queue; false when the name is taken or there are too many.
@@ -83,7 +92,10 @@ export interface Queues {
   readonly autoCreates: boolean
   /** In the order they were made. */
   list(): readonly Queue[]
-  /** Sends to a queue of this node. @throws QueueOptionError, EncodingError */
+  /**
+   * Sends to a queue of this node.
+   * @throws QueueOptionError, EncodingError
+   */
   send(
     name: string,
     topic: string,
@@ -95,11 +107,17 @@ export interface Queues {
   ): QueueSendResult
   /** The same, without holding up the node: of a durable queue the answer is a promise. */
   readonly submit: SendToQueue<QueueSendResult | Promise<QueueSendResult>>
-  /** As `create` and the others, without holding up the node: of queues that several nodes serve the answer is a promise. */
+  /**
+   * As `create` and the others, without holding up the node: of queues that several nodes serve the
+   * answer is a promise.
+   */
   readonly changes: AnyQueueChanges
   /** The same for programs, with promises only. */
   readonly durable: DurableQueues
-  /** Loads the queues of earlier runs, if no call has done so before. @throws StorageError */
+  /**
+   * Loads the queues of earlier runs, if no call has done so before.
+   * @throws StorageError
+   */
   restore(): void
   /**
    * From now on what is published on a matching topic, on whatever node, is enqueued too.
@@ -107,7 +125,10 @@ export interface Queues {
    * @throws QueueRouteError for a pattern that is none, or one too many
    */
   routeTopic(pattern: string, name: string, guarantee?: QueueMessageGuarantee): boolean
-  /** The same, but the queue shares what is published with other queues of this node that have the pattern and the strategy. */
+  /**
+   * The same, but the queue shares what is published with other queues of this node that have the
+   * pattern and the strategy.
+   */
   shareTopic(
     pattern: string,
     name: string,
@@ -118,7 +139,8 @@ export interface Queues {
   unrouteTopic(pattern: string, name: string): boolean
   /**
    * From now on the queue gets a message at each time that a cron expression names.
-   * @returns undefined when there is no such queue. @throws QueueScheduleError, QueueOptionError
+   * @returns undefined when there is no such queue.
+   * @throws QueueScheduleError, QueueOptionError
    */
   schedule(name: string, init: ScheduleInit): QueueSchedule | undefined
   /** False when there was no such schedule. */
@@ -310,7 +332,10 @@ export class LocalQueues {
     return [...this.#queues.values()]
   }
 
-  /** @param isBlocking the process is blocked until the message is stored; otherwise a durable queue answers with a promise */
+  /**
+   * @param isBlocking the process is blocked until the message is stored; otherwise a durable queue
+   *   answers with a promise
+   */
   send(
     isBlocking: boolean,
     name: string,
@@ -389,7 +414,9 @@ export class LocalQueues {
     )
   }
 
-  /** Where nodes have a coordination group, one of those with the same schedule sends the message. */
+  /**
+   * Where nodes have a coordination group, one of those with the same schedule sends the message.
+   */
   #sendInGroup(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
   ): QueueSendResult | Promise<QueueSendResult> {
@@ -497,7 +524,10 @@ export class LocalQueues {
     this.#schedules.adopt(name, sources.schedules)
   }
 
-  /** The queue is no longer found here. What it has stays, and it is there again when the node restarts. */
+  /**
+   * The queue is no longer found here. What it has stays, and it is there again when the node
+   * restarts.
+   */
   release(name: string): void {
     const queue = this.#queues.get(name)
     if (queue === undefined) return

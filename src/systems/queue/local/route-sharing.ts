@@ -1,6 +1,8 @@
 /**
- * Queues that share what is published on a topic pattern: each publication goes to one of them, chosen by a strategy. Queues of one node share; which
- * one was chosen is known until the next publication, for each of them is asked in turn. Of queues that several nodes serve, the nodes choose together.
+ * Queues that share what is published on a topic pattern: each publication goes to one of them,
+ * chosen by a strategy. Queues of one node share; which one was chosen is known until the next
+ * publication, for each of them is asked in turn. Of queues that several nodes serve, the nodes
+ * choose together.
  */
 import type { Random } from '../../../base/index.ts'
 import type { SharedQueueStore } from '../../../storage/index.ts'
@@ -158,7 +160,10 @@ const keyOf = (pattern: string, { strategy }: RouteShare): string => `${strategy
 const totalWeight = (members: readonly Member[]): number =>
   members.reduce((sum, { share }) => sum + share.weight, 0)
 
-/** One after another, those with more weight more often, and never in a row if it can be helped: smooth weighted round robin, as in nginx. */
+/**
+ * One after another, those with more weight more often, and never in a row if it can be helped:
+ * smooth weighted round robin, as in nginx.
+ */
 function nextInTurn(members: readonly Member[]): string | undefined {
   for (const member of members) member.credit += member.share.weight
   const [first] = members

@@ -1,6 +1,7 @@
 /**
- * Recurring messages where several nodes have a queue with the same schedule, and a coordination group: one of them enqueues each message. It notes the time
- * when the message is stored, so that another node enqueues it if this one has failed before.
+ * Recurring messages where several nodes have a queue with the same schedule, and a coordination
+ * group: one of them enqueues each message. It notes the time when the message is stored, so that
+ * another node enqueues it if this one has failed before.
  */
 import type { Coordination, Env, SharedValue } from '../../../base/index.ts'
 import { errorLine, type QueueSendResult } from '../../../wire/index.ts'
@@ -17,11 +18,17 @@ export interface ScheduledOnceDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
   readonly coordination: Pick<Coordination, 'get' | 'lock' | 'set'>
   readonly isClosed: () => boolean
-  /** Revisions of notes with a time to come, by key, as this node found them when its last message was due. */
+  /**
+   * Revisions of notes with a time to come, by key, as this node found them when its last message
+   * was due.
+   */
   readonly notesAhead: Map<string, number>
 }
 
-/** @param nextMs Unix ms of the message after this one, which then is sent in place of it; undefined: there is none */
+/**
+ * @param nextMs Unix ms of the message after this one, which then is sent in place of it;
+ *   undefined: there is none
+ */
 export async function sendOnce(
   { coordination, env: { clock, timers }, isClosed, notesAhead }: ScheduledOnceDeps,
   queue: string,
@@ -33,8 +40,9 @@ export async function sendOnce(
   const id = `${key}/${dueMs}`
   let sent: QueueSendResult | undefined
   /**
-   * Whether a node has sent this message, or a later one. A node whose clock is ahead notes a time to come. While it goes on, its messages count; once its
-   * clock is right, its last note would hold back the messages of all nodes until that time.
+   * Whether a node has sent this message, or a later one. A node whose clock is ahead notes a time
+   * to come. While it goes on, its messages count; once its clock is right, its last note would
+   * hold back the messages of all nodes until that time.
    */
   const isNoted = (last: SharedValue<number> | undefined): boolean => {
     const isAhead =

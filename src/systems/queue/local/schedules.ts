@@ -1,6 +1,7 @@
 /**
- * Recurring messages: a queue gets one at each time that a cron expression names. If times have passed while no node ran, it gets one message for
- * all of them. When a message is stored and its node fails before the next time is, the message comes twice, with the same `due_at` header.
+ * Recurring messages: a queue gets one at each time that a cron expression names. If times have
+ * passed while no node ran, it gets one message for all of them. When a message is stored and its
+ * node fails before the next time is, the message comes twice, with the same `due_at` header.
  *
  * Due times follow the wall clock, also when somebody sets it: see {@link dueAfterSetBack}.
  */
@@ -24,7 +25,10 @@ class QueueScheduleError extends MpregError {
 /** A recurring message. */
 export interface ScheduleInit {
   readonly name: string
-  /** Minute, hour, day of the month, month, day of the week; or six fields that begin with the second. */
+  /**
+   * Minute, hour, day of the month, month, day of the week; or six fields that begin with the
+   * second.
+   */
   readonly cron: string
   /** By its IANA name, such as `Europe/Berlin`. */
   readonly time_zone: string
@@ -64,9 +68,15 @@ const SCHEDULES_MAX = 1_000
 const NAME_CHARACTERS_MAX = 255
 /** The clock may be set: a timer waits no longer than this. */
 const SLEEP_MS_MAX = 10_000
-/** Clocks that are set back by less only delay the next message by as much. Nodes with a common store differ by milliseconds. */
+/**
+ * Clocks that are set back by less only delay the next message by as much. Nodes with a common
+ * store differ by milliseconds.
+ */
 const SET_BACK_MS_MIN = 10_000
-/** After the clock was set back, a time that comes again within so long of its message is left out, as cron does. */
+/**
+ * After the clock was set back, a time that comes again within so long of its message is left out,
+ * as cron does.
+ */
 const REPEATED_WITHIN_MS = 3 * 3_600_000
 
 export class Schedules {
@@ -77,7 +87,10 @@ export class Schedules {
   /** When the latest message was sent, in monotonic ms. */
   readonly #sentMs = new WeakMap<StoredSchedule, number>()
   #cancel: Cancel | undefined
-  /** By how much the wall clock is ahead of the monotonic one: less than before means that the clock was set back. */
+  /**
+   * By how much the wall clock is ahead of the monotonic one: less than before means that the clock
+   * was set back.
+   */
   #offsetMs: number
 
   constructor(deps: SchedulesDeps) {
@@ -86,7 +99,10 @@ export class Schedules {
     this.#offsetMs = this.#clockOffsetMs()
   }
 
-  /** Replaces one of the same name. @throws QueueScheduleError */
+  /**
+   * Replaces one of the same name.
+   * @throws QueueScheduleError
+   */
   add(queue: string, init: ScheduleInit): QueueSchedule {
     const { name } = init
     if (name.trim() === '' || name.length > NAME_CHARACTERS_MAX) {
@@ -273,8 +289,8 @@ function shown({ cron, dueMs, name, time_zone }: StoredSchedule): QueueSchedule 
 }
 
 /**
- * When a schedule is due by a clock that may have been set back since its due time was computed. Without this, a clock that was a year ahead for a
- * moment would stop the schedule for a year.
+ * When a schedule is due by a clock that may have been set back since its due time was computed.
+ * Without this, a clock that was a year ahead for a moment would stop the schedule for a year.
  */
 function dueAfterSetBack(schedule: StoredSchedule, nowMs: number, sinceSentMs: number): number {
   const earliest = nextDue(schedule, nowMs + SET_BACK_MS_MIN)
@@ -287,7 +303,10 @@ function dueAfterSetBack(schedule: StoredSchedule, nowMs: number, sinceSentMs: n
   return isRepeated ? following : next
 }
 
-/** Undefined: never. @throws QueueScheduleError */
+/**
+ * Undefined: never.
+ * @throws QueueScheduleError
+ */
 function nextDue({ cron, name, time_zone }: ScheduleInit, afterMs: number): number | undefined {
   if (!isTimeZone(time_zone)) {
     throw new QueueScheduleError(
@@ -311,8 +330,9 @@ function nextDue({ cron, name, time_zone }: ScheduleInit, afterMs: number): numb
 }
 
 /**
- * Writes out seconds, minutes and hours of a job at fixed hours. With a wildcard or step in any of them, croner repeats such a job in the hour that
- * comes twice, and leaves it out in the one that the clocks skip.
+ * Writes out seconds, minutes and hours of a job at fixed hours. With a wildcard or step in any of
+ * them, croner repeats such a job in the hour that comes twice, and leaves it out in the one that
+ * the clocks skip.
  */
 function withFixedTimes(cron: string): string {
   const fields = cron.trim().split(/\s+/)

@@ -1,6 +1,7 @@
 /**
- * Topics whose publications are enqueued. A route is a subscription of this node like any other: it is announced, so that what is published
- * on other nodes comes here too. A queue gets one copy of a message however many of its routes match. Queues may share a pattern (route-sharing.ts).
+ * Topics whose publications are enqueued. A route is a subscription of this node like any other: it
+ * is announced, so that what is published on other nodes comes here too. A queue gets one copy of a
+ * message however many of its routes match. Queues may share a pattern (route-sharing.ts).
  */
 import {
   type Env,
@@ -247,7 +248,9 @@ export class TopicRoutes {
   }
 }
 
-/** The payload as it was published, and those of the headers that are texts: a queue's headers are. */
+/**
+ * The payload as it was published, and those of the headers that are texts: a queue's headers are.
+ */
 function contentOf({ text }: Message): { payload: RawJson; headers: Record<string, string> } {
   const fields = messageObject.parse(JSON.parse(text))
   const at = memberStarts(text, 0).get('payload')

@@ -1,4 +1,7 @@
-/** The claims that queues of this node have to their names, and where their messages are being moved. They outlive the node if it has storage. */
+/**
+ * The claims that queues of this node have to their names, and where their messages are being
+ * moved. They outlive the node if it has storage.
+ */
 import type { Env } from '../../../base/index.ts'
 import { intactEntries, type NodeStorage } from '../../../storage/index.ts'
 import { APART, type OwnershipMetadata } from './ownership.ts'
@@ -76,7 +79,10 @@ export class Claims {
     if (claim !== undefined) await this.#set(queue, { ...claim, isForced: true })
   }
 
-  /** The queue was deleted while this node was away: it stays apart until an operator deletes or merges it. */
+  /**
+   * The queue was deleted while this node was away: it stays apart until an operator deletes or
+   * merges it.
+   */
   async noteDeleted(queue: string, deletedMs: number): Promise<void> {
     await this.#set(queue, { id: APART, deletedMs })
   }

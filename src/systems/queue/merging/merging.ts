@@ -1,9 +1,10 @@
 /**
- * Makes one queue of those that arose apart under one name, because their nodes did not know of each other. All nodes agree on which one stays
- * (ownership.ts); the node of another one moves everything there (queue-transfer.ts).
+ * Makes one queue of those that arose apart under one name, because their nodes did not know of
+ * each other. All nodes agree on which one stays (ownership.ts); the node of another one moves
+ * everything there (queue-transfer.ts).
  *
- * The node that takes messages stores the number of each one in the transaction that stores the message. So after a crash of either node, messages
- * are sent again, and taken once.
+ * The node that takes messages stores the number of each one in the transaction that stores the
+ * message. So after a crash of either node, messages are sent again, and taken once.
  */
 import type { Cancel, LogScope } from '../../../base/index.ts'
 import type { CatalogChange } from '../../../fabric/index.ts'
@@ -88,7 +89,10 @@ export class QueueMerging {
     return [...(this.#parts.get(queue)?.values() ?? [])]
   }
 
-  /** Moves the messages of a queue if another node has the queue of the cluster. @returns that node, and when all is there */
+  /**
+   * Moves the messages of a queue if another node has the queue of the cluster.
+   * @returns that node, and when all is there
+   */
   review(name: string): QueueTransfer | undefined {
     const { claims, fabric, queues } = this.#deps
     const running = this.#moves.get(name)
@@ -112,7 +116,10 @@ export class QueueMerging {
     return this.#start(queue, owner.node_id, isStored(owner), false)
   }
 
-  /** The queue of this node serves its consumers from now on, also while the node of an older one is away. */
+  /**
+   * The queue of this node serves its consumers from now on, also while the node of an older one is
+   * away.
+   */
   async force(name: string): Promise<void> {
     await this.#deps.claims.force(name)
     const move = this.#moves.get(name)
@@ -174,7 +181,8 @@ export class QueueMerging {
     const { claims } = this.#deps
     const own = { metadata: { ...claims.announced(name) } }
     const reached = this.#reached(name)
-    // Without a queue for the whole cluster, separate queues of one name are intended. A deleted one is reported as such.
+    // Without a queue for the whole cluster, separate queues of one name are intended. A deleted
+    // one is reported as such.
     if (claimOf(own) === undefined && !isOfUnknownOrigin(own))
       return claims.of(name)?.deletedMs === undefined
         ? reached.filter((entry) => claimOf(entry) !== undefined)
@@ -201,7 +209,10 @@ export class QueueMerging {
       .some(({ node_id }) => node_id === node)
   }
 
-  /** Answers the node of another queue of the name. Requests of one queue are answered one after another. */
+  /**
+   * Answers the node of another queue of the name. Requests of one queue are answered one after
+   * another.
+   */
   serve(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
     const { source } = request
     const before = this.#turns.get(source) ?? Promise.resolve()
@@ -246,7 +257,8 @@ export class QueueMerging {
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
     queues.addSources(name, request.sources)
-    // The other queue gives up its topics after the answer. Publishers have to know by then that this one has them.
+    // The other queue gives up its topics after the answer. Publishers have to know by then that
+    // this one has them.
     await fabric.synced()
     if (request.is_paused) await queue.pause()
     this.#log.info(`queue merged name=${name} from=${request.node}`)

@@ -1,4 +1,7 @@
-/** How nodes of a cluster ask each other about their queues: by calling a function that clients can not call. */
+/**
+ * How nodes of a cluster ask each other about their queues: by calling a function that clients can
+ * not call.
+ */
 import type { Env } from '../../../base/index.ts'
 import { ownCall, ownCaller } from '../../../rpc/index.ts'
 import { encodeJson, errorLine, RawJson } from '../../../wire/index.ts'
@@ -6,7 +9,10 @@ import type { FabricHost } from '../../contract/index.ts'
 
 export const EXCHANGE_FUNCTION = 'queue_between_nodes'
 
-/** @param payloads of messages; they travel as they are. @returns undefined: no answer, so it is not known what the other node has done */
+/**
+ * @param payloads of messages; they travel as they are.
+ * @returns undefined: no answer, so it is not known what the other node has done
+ */
 export type AskNode = (
   node: string,
   request: { readonly kind: string; readonly [member: string]: unknown },

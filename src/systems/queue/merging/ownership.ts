@@ -1,8 +1,9 @@
 /**
  * Which of several queues of one name is the queue of its cluster.
  *
- * A queue that is made for the whole cluster has a claim to its name: an id that sorts by the time at which it was made. Its node announces the
- * claim, so all nodes decide alike. A queue that is kept in storage wins over one in memory, and then the older one wins.
+ * A queue that is made for the whole cluster has a claim to its name: an id that sorts by the time
+ * at which it was made. Its node announces the claim, so all nodes decide alike. A queue that is
+ * kept in storage wins over one in memory, and then the older one wins.
  */
 import type { QueueEntry } from '../../../wire/index.ts'
 
@@ -10,14 +11,20 @@ import type { QueueEntry } from '../../../wire/index.ts'
 export const APART = 'apart'
 
 /**
- * How long the node of a stored queue may be away, ms, before a younger queue delivers without it (queue-transfer.ts), and before a sender repeats
- * a message elsewhere (send-pins.ts). Most machines restart faster.
+ * How long the node of a stored queue may be away, ms, before a younger queue delivers without it
+ * (queue-transfer.ts), and before a sender repeats a message elsewhere (send-pins.ts). Most
+ * machines restart faster.
  */
 export const AWAY_MS_MAX = 120_000
 
-/** What is announced of a queue besides its options. All are texts, as metadata of the catalog are. */
+/**
+ * What is announced of a queue besides its options. All are texts, as metadata of the catalog are.
+ */
 export interface OwnershipMetadata {
-  /** Id of the claim, or {@link APART}. Absent: its node is of another implementation or an older release, or the queue was made by one. */
+  /**
+   * Id of the claim, or {@link APART}. Absent: its node is of another implementation or an older
+   * release, or the queue was made by one.
+   */
   readonly claim?: string
   /** Present: it survives a restart of its node. */
   readonly stored?: 'yes'

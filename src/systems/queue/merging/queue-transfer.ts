@@ -1,8 +1,9 @@
 /**
  * Moves a queue of this node to the node that has the queue of the cluster.
  *
- * Where the messages go is stored before the first one leaves, and a message is removed once the other node has it. Until consumers have acknowledged
- * what they have, the queue stays: for their acknowledgements, and for what they give back.
+ * Where the messages go is stored before the first one leaves, and a message is removed once the
+ * other node has it. Until consumers have acknowledged what they have, the queue stays: for their
+ * acknowledgements, and for what they give back.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import type { RawJson } from '../../../wire/index.ts'
@@ -90,8 +91,9 @@ export class QueueTransfer {
   #silentSinceMs: number | undefined
 
   /**
-   * @param isLasting the other queue is in storage: for a while nothing is delivered here if its node is away, or a message that was consumed there
-   * and repeated by its sender would be delivered again
+   * @param isLasting the other queue is in storage: for a while nothing is delivered here if its
+   *   node is away, or a message that was consumed there and repeated by its sender would be
+   *   delivered again
    * @param isResumed an earlier run of this node has begun with it
    */
   constructor(
@@ -217,7 +219,12 @@ export class QueueTransfer {
     return true
   }
 
-  /** Asks until there is an answer. @param requestNow is called for each try. @returns undefined: the other node is gone, and no message is there that is here, too; or this node stops. */
+  /**
+   * Asks until there is an answer.
+   * @param requestNow is called for each try.
+   * @returns undefined: the other node is gone, and no message is there that is here, too; or this
+   *   node stops.
+   */
   async #answerTo(
     requestNow: () => MoveRequest,
     payloads?: readonly RawJson[],
@@ -299,7 +306,10 @@ export class QueueTransfer {
   }
 }
 
-/** Anything else is no answer of the other node: one on the way could not pass on the request, or the answer. */
+/**
+ * Anything else is no answer of the other node: one on the way could not pass on the request, or
+ * the answer.
+ */
 function isMoveAnswer(answer: unknown): answer is MoveAnswer {
   return (MOVE_ANSWERS as readonly unknown[]).includes(answer)
 }

@@ -1,13 +1,17 @@
 /**
- * Which messages of queues that were merged into one of this node are here. The note of a message is written in the turn in which the message is
- * stored, and so in the same transaction: it is there or not with the message.
+ * Which messages of queues that were merged into one of this node are here. The note of a message
+ * is written in the turn in which the message is stored, and so in the same transaction: it is
+ * there or not with the message.
  */
 import type { Env } from '../../../base/index.ts'
 import type { NodeStorage } from '../../../storage/index.ts'
 
 /** Keys of the storage: claim of the other queue, and number of the message there. */
 const TAKEN = 'queue.taken'
-/** A node that fails in the middle of a move may be away for so long, ms, before it could bring a message again. */
+/**
+ * A node that fails in the middle of a move may be away for so long, ms, before it could bring a
+ * message again.
+ */
 const KEPT_MS = 30 * 86_400_000
 
 export class TransferredMessages {
@@ -21,7 +25,10 @@ export class TransferredMessages {
     this.#storage = storage
   }
 
-  /** Numbers of the messages that are here. @throws StorageError (by way of the promise) */
+  /**
+   * Numbers of the messages that are here.
+   * @throws StorageError (by way of the promise)
+   */
   of(claim: string): Promise<Set<number>> {
     const known = this.#known.get(claim)
     if (known !== undefined) return known
@@ -31,7 +38,10 @@ export class TransferredMessages {
     return reading
   }
 
-  /** To be called in the turn in which the messages are stored. @throws StorageError (by way of the promise) */
+  /**
+   * To be called in the turn in which the messages are stored.
+   * @throws StorageError (by way of the promise)
+   */
   async note(claim: string, numbers: readonly number[]): Promise<void> {
     const keys = this.#storage()?.keys
     const endsMs = this.#clock.wall() * 1000 + KEPT_MS

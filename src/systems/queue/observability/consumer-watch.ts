@@ -1,9 +1,10 @@
 /**
- * What the counts of a queue do not show: who takes its messages, who used to and is gone, which consumer hangs, why messages fail, and how fast the
- * queue fills.
+ * What the counts of a queue do not show: who takes its messages, who used to and is gone, which
+ * consumer hangs, why messages fail, and how fast the queue fills.
  *
- * A consumer that waits for messages means to take those that come later too. When the last of them is gone and messages wait, that is a fault; when one
- * that never waited is gone, it may be back tomorrow.
+ * A consumer that waits for messages means to take those that come later too. When the last of them
+ * is gone and messages wait, that is a fault; when one that never waited is gone, it may be back
+ * tomorrow.
  */
 import { type Cancel, type Clock, copiedText, type Timers } from '../../../base/index.ts'
 import type { Caller } from '../../../rpc/index.ts'
@@ -37,7 +38,10 @@ class WatchedQueue {
   blockedMs: number | undefined
   /** Messages that had come to a good end by the latest look. */
   done = -1
-  /** Longest time that a message took from its delivery to its acknowledgement, and when that was, ms. */
+  /**
+   * Longest time that a message took from its delivery to its acknowledgement, and when that was,
+   * ms.
+   */
   longestMs = 0
   longestAtMs = 0
 }
@@ -45,7 +49,10 @@ class WatchedQueue {
 const LOOK_MS = 5_000
 /** Looks of two minutes. */
 const LOOKS_KEPT = 24
-/** A queue fills when it did so in both halves of a minute or more: a burst does in one of them only. */
+/**
+ * A queue fills when it did so in both halves of a minute or more: a burst does in one of them
+ * only.
+ */
 const LOOKS_JUDGED = 12
 const QUEUES_MAX = 1_000
 const CONSUMERS_MAX = 100
@@ -56,7 +63,10 @@ const REMEMBERED_SECONDS = 3_600
 const LONGEST_KEPT_MS = 25 * 3_600_000
 /** Jobs take longer at times. */
 const LONGER = 1.5
-/** The consumers of a blocked queue are reported after this time, ms. Before, a message may be acknowledged in a moment. */
+/**
+ * The consumers of a blocked queue are reported after this time, ms. Before, a message may be
+ * acknowledged in a moment.
+ */
 const BLOCKED_MS = 30_000
 /** Of dead letters, the errors of the last few minutes are reported, s. */
 const DEATHS_SECONDS = 300
@@ -75,7 +85,10 @@ export class ConsumerWatch {
     this.stop = deps.timers.every(LOOK_MS, () => this.#look())
   }
 
-  /** A consumer asks for messages. @param waits also for those that come later */
+  /**
+   * A consumer asks for messages.
+   * @param waits also for those that come later
+   */
   asked(queue: string, id: string, caller: Caller, waits: boolean): KnownConsumer {
     const { consumers } = this.#watched(queue)
     let known = consumers.get(id)
@@ -275,13 +288,19 @@ function isHeldByInFlight(queue: Queue): boolean {
   return queue.heldByKey()?.keys.some(({ limit }) => limit === 'max_in_flight_per_key') === true
 }
 
-/** Of a queue that nodes share, this one knows what consumers of the others take, not what they acknowledge. */
+/**
+ * Of a queue that nodes share, this one knows what consumers of the others take, not what they
+ * acknowledge.
+ */
 function doneIn({ outcomes, shared }: Queue): number {
   const taken = shared?.services().reduce((sum, service) => sum + service.taken, 0) ?? 0
   return outcomes.acknowledged + taken
 }
 
-/** Since when no consumer takes messages that could be delivered: now, or when the consumers that have some were last heard of. Undefined: one does. */
+/**
+ * Since when no consumer takes messages that could be delivered: now, or when the consumers that
+ * have some were last heard of. Undefined: one does.
+ */
 function unattendedSince(queue: Queue, counts: QueueStatistics, nowMs: number): number | undefined {
   const isWaiting =
     !queue.isPaused &&
@@ -299,7 +318,10 @@ function unattendedSince(queue: Queue, counts: QueueStatistics, nowMs: number): 
   return Math.max(...held.map(([, { heardMs }]) => heardMs))
 }
 
-/** @param waiting one count for each look, the latest last @internal */
+/**
+ * @param waiting one count for each look, the latest last
+ * @internal
+ */
 export function fullInSeconds(waiting: readonly number[], max: number): number | undefined {
   if (waiting.length < LOOKS_JUDGED) return undefined
   const half = waiting.length >> 1

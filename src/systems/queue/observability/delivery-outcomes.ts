@@ -1,10 +1,13 @@
 /**
- * What became of the deliveries of a queue lately: how long its consumers take, and whether all that they do fails. An acknowledgement is a few
- * additions; texts are kept only of what fails.
+ * What became of the deliveries of a queue lately: how long its consumers take, and whether all
+ * that they do fails. An acknowledgement is a few additions; texts are kept only of what fails.
  */
 import { ErrorCounts } from './error-counts.ts'
 
-/** So many acknowledgements without a failure between them end a streak, one if no message failed for some seconds. */
+/**
+ * So many acknowledgements without a failure between them end a streak, one if no message failed
+ * for some seconds.
+ */
 const HANDLED_AGAIN = 3
 const CALM_MS = 15_000
 /** Of a queue that fails, at most this share of messages is handled all the same. */
@@ -31,7 +34,10 @@ export class DeliveryOutcomes {
     if (ms > this.longestMs) this.longestMs = ms
   }
 
-  /** @param isFirst the message had not failed before. @param at Unix seconds */
+  /**
+   * @param isFirst the message had not failed before.
+   * @param at Unix seconds
+   */
   fail(error: string, isFirst: boolean, nowMs: number, at: number): void {
     if (this.#messages === 0 || this.#isOver(nowMs)) {
       this.#errors.clear()
@@ -47,7 +53,10 @@ export class DeliveryOutcomes {
     this.#acknowledgedAtLatest = this.acknowledged
   }
 
-  /** Messages that failed while (nearly) none was handled, with monotonic times. Undefined: messages are handled, or none came. */
+  /**
+   * Messages that failed while (nearly) none was handled, with monotonic times. Undefined: messages
+   * are handled, or none came.
+   */
   streak(nowMs: number) {
     if (this.#messages === 0 || this.#isOver(nowMs)) return undefined
     return {

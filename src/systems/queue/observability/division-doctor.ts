@@ -21,14 +21,19 @@ const dividedQueue = record({
   name: text,
   /** Nodes that have one each, the reporting one included. */
   nodes: listOf(text),
-  /** Of these: nodes of an older release or another implementation, whose queues can not be merged. */
+  /**
+   * Of these: nodes of an older release or another implementation, whose queues can not be merged.
+   */
   foreign: listOf(text),
   /** Since a node noticed it. */
   seconds: number,
 })
 /** A queue that was deleted while its node was away. */
 const returnedQueue = record({ name: text, waiting: number, deleted_at: time })
-/** A queue that delivers nothing, because the node of an older one of its name, its owner, does not answer. */
+/**
+ * A queue that delivers nothing, because the node of an older one of its name, its owner, does not
+ * answer.
+ */
 const heldQueue = record({ name: text, owner: text, waiting: number, seconds: number })
 
 export const divisionFacts = {

@@ -1,4 +1,7 @@
-/** The doctor's rules for what happens in a queue, as rows: faults.ts judges, and here stands what is said about it. */
+/**
+ * The doctor's rules for what happens in a queue, as rows: faults.ts judges, and here stands what
+ * is said about it.
+ */
 import {
   commands,
   duration,
@@ -66,7 +69,9 @@ function queuesIn(
   }))
 }
 
-/** One queue as two of its nodes see it: messages are those of all nodes, consumers those of each. */
+/**
+ * One queue as two of its nodes see it: messages are those of all nodes, consumers those of each.
+ */
 function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
   const { blocked, failing, unattended_seconds: unattended } = one
   const { unattended_seconds: elsewhere } = other
@@ -118,7 +123,10 @@ const about = {
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const
 
-/** Consumers were last heard of when a queue began to be unattended: so much later, s, they are missed. */
+/**
+ * Consumers were last heard of when a queue began to be unattended: so much later, s, they are
+ * missed.
+ */
 const MISSED_SECONDS = 1
 
 const RESUME = 'It is paused: mpreg queue resume lets it deliver again.'

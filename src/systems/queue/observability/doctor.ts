@@ -1,4 +1,7 @@
-/** The doctor's rules for queues: what happens in them (doctor-rules.ts), and names that several have (division-doctor.ts). */
+/**
+ * The doctor's rules for queues: what happens in them (doctor-rules.ts), and names that several
+ * have (division-doctor.ts).
+ */
 import { doctorOf, factsOf } from '../../../telemetry/index.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'

@@ -1,4 +1,7 @@
-/** Errors of messages, counted by what they say: texts that differ in an id or an address only are one error. Only what fails costs anything. */
+/**
+ * Errors of messages, counted by what they say: texts that differ in an id or an address only are
+ * one error. Only what fails costs anything.
+ */
 import { copiedText } from '../../../base/index.ts'
 
 export interface CountedError {

@@ -1,4 +1,6 @@
-/** Where a queue is, which one a message sent here goes to, and why messages of it were given up. */
+/**
+ * Where a queue is, which one a message sent here goes to, and why messages of it were given up.
+ */
 
 import {
   commands,
@@ -72,7 +74,10 @@ function explainPlace(deps: QueueExplainerDeps, name: string): Explanation {
   }
 }
 
-/** Nodes of this cluster that have the queue and are gone: the catalog forgets them after two minutes. */
+/**
+ * Nodes of this cluster that have the queue and are gone: the catalog forgets them after two
+ * minutes.
+ */
 function awayFrom(
   { absent }: QueueExplainerDeps,
   name: string,

@@ -1,4 +1,7 @@
-/** What nodes report of their queues, by which the doctor and the lists judge them. What is optional is absent in facts of older releases too. */
+/**
+ * What nodes report of their queues, by which the doctor and the lists judge them. What is optional
+ * is absent in facts of older releases too.
+ */
 import { type FactsOf, factsOf } from '../../../telemetry/index.ts'
 
 const { flag, listOf, number, optional, record, text, time } = factsOf
@@ -46,15 +49,24 @@ const death = record({
 })
 
 const trouble = {
-  /** For how long messages have waited without a consumer that takes them, s. Absent: there is one, or no message waits. */
+  /**
+   * For how long messages have waited without a consumer that takes them, s. Absent: there is one,
+   * or no message waits.
+   */
   unattended_seconds: optional(number),
   /** Those who took its messages, while there is no other consumer. */
   lost_consumers: optional(listOf(lostConsumer)),
-  /** Dead letters of now, by the error of their consumer; older releases: by the reason of the queue. */
+  /**
+   * Dead letters of now, by the error of their consumer; older releases: by the reason of the
+   * queue.
+   */
   deaths: optional(listOf(death)),
   /** When it will be full if it goes on as in the last minutes, s. */
   full_in_seconds: optional(number),
-  /** For doctors of older releases: since when consumers have had messages and acknowledged none, and how many deliveries failed meanwhile. */
+  /**
+   * For doctors of older releases: since when consumers have had messages and acknowledged none,
+   * and how many deliveries failed meanwhile.
+   */
   stalled: optional(record({ deliveries: number, seconds: number })),
   /** Messages wait, consumers have some, and none is acknowledged. */
   blocked: optional(blocked),
@@ -79,7 +91,10 @@ export const queueFactsCheck = record({
   delayed: optional(number),
   /** Of the others: a limit of their key holds them. */
   held: optional(number),
-  /** Deliveries since the queue was made. Absent also where an earlier run of its node, or another one, may have delivered messages. */
+  /**
+   * Deliveries since the queue was made. Absent also where an earlier run of its node, or another
+   * one, may have delivered messages.
+   */
   delivered: optional(number),
   /** It delivers nothing until it is resumed. */
   paused: optional(flag),

@@ -7,7 +7,10 @@ import type { QueueFacts } from './fact-types.ts'
 
 const QUEUES_REPORTED_MAX = 200
 
-/** Only queues in which messages wait, or failed lately. Those that show least of a fault are left out first. */
+/**
+ * Only queues in which messages wait, or failed lately. Those that show least of a fault are left
+ * out first.
+ */
 export function queueFacts(
   queues: readonly Queue[],
   watch: Pick<ConsumerWatch, 'of'> | undefined,

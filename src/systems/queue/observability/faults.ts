@@ -1,6 +1,6 @@
 /**
- * What is wrong with a queue. The rules of the doctor and the lists of queues ask here, so that a mark is green only where no problem is, and both use
- * the same words.
+ * What is wrong with a queue. The rules of the doctor and the lists of queues ask here, so that a
+ * mark is green only where no problem is, and both use the same words.
  */
 import { programIn } from '../../../wire/index.ts'
 import type { HoldingConsumer, QueueFacts } from './fact-types.ts'
@@ -35,16 +35,27 @@ export function troubleText(code: string): string {
   return WORDS[code] ?? code.replaceAll('_', ' ')
 }
 
-/** A consumer hangs that acknowledges nothing for so long, s, unless its work is known to take longer. */
+/**
+ * A consumer hangs that acknowledges nothing for so long, s, unless its work is known to take
+ * longer.
+ */
 const HANGING_SECONDS = 60
-/** Messages that failed while none was handled, and for how long, s: one may be a bad message, and consumers that start need a moment. */
+/**
+ * Messages that failed while none was handled, and for how long, s: one may be a bad message, and
+ * consumers that start need a moment.
+ */
 const FAILING_MESSAGES = 3
 const FAILING_SECONDS = 5
 /** What failed last so long ago, s, may be handled by now, or hang. */
 const FAILED_SECONDS = 60
-/** A queue whose messages wait has no consumer when none has taken one for so long, s: one that asks again and again does so more often. */
+/**
+ * A queue whose messages wait has no consumer when none has taken one for so long, s: one that asks
+ * again and again does so more often.
+ */
 const UNATTENDED_SECONDS = 5
-/** A consumer that waited for messages may be back within this time, s: a restart takes that long. */
+/**
+ * A consumer that waited for messages may be back within this time, s: a restart takes that long.
+ */
 const LOST_SECONDS = 10
 /** Grace period of a queue that never had a consumer, s: one may be about to start. */
 const UNUSED_SECONDS = 60
@@ -52,7 +63,10 @@ const UNUSED_SECONDS = 60
 const DAILY_SECONDS = 25 * 3_600
 /** Messages that died within a few minutes: one may be a bad message, many are a bad consumer. */
 const DEATHS_MIN = 3
-/** A queue that will be full within this time, s, is reported: an operator may not look again before. */
+/**
+ * A queue that will be full within this time, s, is reported: an operator may not look again
+ * before.
+ */
 const FILLING_SECONDS = 3_600
 /** Below this share of its room, a queue that fills may as well be a morning's work. */
 const FILLING_SHARE = 0.1

@@ -1,7 +1,8 @@
 /**
- * What queues do, for the unified monitor. An operation is a message that was sent; its outcome is known when it is acknowledged or given up.
- * Latency is the time from delivery to acknowledgement, and error rates are the share of those given up among outcomes: a message that waits has
- * neither succeeded nor failed.
+ * What queues do, for the unified monitor. An operation is a message that was sent; its outcome is
+ * known when it is acknowledged or given up. Latency is the time from delivery to acknowledgement,
+ * and error rates are the share of those given up among outcomes: a message that waits has neither
+ * succeeded nor failed.
  */
 import type { Clock } from '../../../base/index.ts'
 import { createSystemMeter, type EventLog } from '../../../telemetry/index.ts'

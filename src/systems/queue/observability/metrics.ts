@@ -23,7 +23,10 @@ export interface QueueSystemSnapshot {
 
 type Queue = QueuesSnapshot['queues'][number]
 
-/** One series for each queue. @param rows help text and member by the name of the metric */
+/**
+ * One series for each queue.
+ * @param rows help text and member by the name of the metric
+ */
 function perQueue(
   kind: typeof counterBy | typeof gaugeBy,
   rows: Readonly<Record<string, readonly [help: string, member: keyof Queue]>>,

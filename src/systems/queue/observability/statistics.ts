@@ -25,7 +25,10 @@ export function newCounts() {
   }
 }
 
-/** @param processed messages that were acknowledged, and the time from their delivery, all together. @param startedAt Unix seconds */
+/**
+ * @param processed messages that were acknowledged, and the time from their delivery, all together.
+ * @param startedAt Unix seconds
+ */
 export function queueStatistics(
   counts: ReturnType<typeof newCounts>,
   present: Present,

@@ -26,7 +26,10 @@ export class LocalOperations implements MessageOperations {
   readonly #contents: Contents
   readonly #enqueuer: Enqueuer
   readonly #transfer: MessageTransfer
-  /** The messages of {@link reserve} that are left, the first last: sorting them for each batch would take the time of the node. */
+  /**
+   * The messages of {@link reserve} that are left, the first last: sorting them for each batch
+   * would take the time of the node.
+   */
   readonly #found = new WeakMap<ChosenMessages, StoredMessage[]>()
 
   constructor(
@@ -176,7 +179,10 @@ export class LocalOperations implements MessageOperations {
     await this.#transfer.takeOverLetter({ message, ...death })
   }
 
-  /** The other node would get them too. @throws Error */
+  /**
+   * The other node would get them too.
+   * @throws Error
+   */
   #checkStays(): void {
     const { isTransferring, name } = this.#state
     if (isTransferring) throw new Error(`queue ${name} goes to another node: try again in a moment`)
@@ -190,7 +196,10 @@ export class LocalOperations implements MessageOperations {
     return numbers.length
   }
 
-  /** Some of those that were chosen, the first last; empty: there are none. @throws Error when that would take too much memory */
+  /**
+   * Some of those that were chosen, the first last; empty: there are none.
+   * @throws Error when that would take too much memory
+   */
   async #find(max: number, { idEnd, ids, sentUntil }: ChosenMessages): Promise<StoredMessage[]> {
     // Brings the first ones into memory.
     if (this.#state.journal !== undefined) await this.#contents.peek(max)

@@ -1,11 +1,13 @@
 /**
- * Moves messages to another queue, on whatever node that is. A message is removed once the other queue has it.
+ * Moves messages to another queue, on whatever node that is. A message is removed once the other
+ * queue has it.
  *
- * There it has an id that names the message and the move: if the node is killed on the way and moves the message again within five minutes, it arrives
- * once, and it can be moved back within that time.
+ * There it has an id that names the message and the move: if the node is killed on the way and
+ * moves the message again within five minutes, it arrives once, and it can be moved back within
+ * that time.
  *
- * A dead letter becomes an ordinary message there, so that a consumer can try it. Its header {@link DEATH_HEADER} says how it died, and makes it a dead
- * letter again if it is moved back.
+ * A dead letter becomes an ordinary message there, so that a consumer can try it. Its header
+ * {@link DEATH_HEADER} says how it died, and makes it a dead letter again if it is moved back.
  */
 import { mapConcurrently } from '../../../base/index.ts'
 import {
@@ -58,7 +60,10 @@ const AT_ONCE = 100
 const DEATH_HEADER = 'x-mpreg-death'
 /** Before the move, in the ids of its messages. */
 const MARK = '~'
-/** Characters of the id of an order: its time, and enough to tell it from others of the same millisecond. */
+/**
+ * Characters of the id of an order: its time, and enough to tell it from others of the same
+ * millisecond.
+ */
 const MOVE_LENGTH = 16
 /** Characters that a message keeps of its id, for people. */
 const KEPT_LENGTH = 100
@@ -68,7 +73,10 @@ export function markOf({ id }: Pick<Move, 'id'>): string {
   return `${MARK}${id.slice(0, MOVE_LENGTH)}`
 }
 
-/** Two messages of a queue can have ids that begin alike, or the same one: a sender may use it again after a while. */
+/**
+ * Two messages of a queue can have ids that begin alike, or the same one: a sender may use it again
+ * after a while.
+ */
 function movedId({ created_at: sentAt, message_id: id }: QueueMessage, move: Move): string {
   const [kept = ''] = id.split(MARK, 1)
   return `${kept.slice(0, KEPT_LENGTH)}${MARK}${digestOf([id, sentAt])}${markOf(move)}`
@@ -139,7 +147,10 @@ interface Batch extends Sent {
   settle(): Promise<unknown>
 }
 
-/** Whatever goes wrong on the way, the record has to say how many have gone. @param next undefined: there are no more */
+/**
+ * Whatever goes wrong on the way, the record has to say how many have gone.
+ * @param next undefined: there are no more
+ */
 async function inBatches(next: () => Promise<Batch | undefined>): Promise<Moved> {
   let messages = 0
   try {

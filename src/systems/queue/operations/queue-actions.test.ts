@@ -70,7 +70,10 @@ it('does not announce that all messages go back where a move is undone', async (
   )
 })
 
-/** The first message becomes a dead letter. @param detail what its consumer says of it */
+/**
+ * The first message becomes a dead letter.
+ * @param detail what its consumer says of it
+ */
 async function fail(queue: LocalQueue, detail: string): Promise<void> {
   const [message] = await queue.receive({ subscriberId: 'w', max: 1 })
   queue.reject(message?.message_id ?? '', 'w', { requeue: false, detail })

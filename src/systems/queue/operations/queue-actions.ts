@@ -17,8 +17,8 @@ class NothingToChangeError extends MpregError {
 
 const IDS_MAX = 10_000
 /**
- * A node that starts again learns of the queues of others as it links to them, and they may be starting too. After that time the other queue would not know
- * messages again that it has already.
+ * A node that starts again learns of the queues of others as it links to them, and they may be
+ * starting too. After that time the other queue would not know messages again that it has already.
  */
 const TARGET_MS = REPEAT_WINDOW_MS
 
@@ -279,7 +279,10 @@ function queueOf(queues: NodeQueues, name: string): Queue {
   return queue
 }
 
-/** @param waitMs until a queue that is not known here is announced. @throws NothingToChangeError */
+/**
+ * @param waitMs until a queue that is not known here is announced.
+ * @throws NothingToChangeError
+ */
 async function checkTarget(
   queues: NodeQueues,
   name: string,
@@ -293,12 +296,16 @@ async function checkTarget(
     )
 }
 
-/** Actions on the dead letters of a queue run one after another: two moves at once would deliver each letter twice. */
+/**
+ * Actions on the dead letters of a queue run one after another: two moves at once would deliver
+ * each letter twice.
+ */
 const turns = new KeyedMutex<Queue>()
 
 /**
  * Ids of the dead letters that an order is about.
- * @param at Unix seconds: when the order was given. @param isResumed some may be gone already, and the order was not about what has died since
+ * @param at Unix seconds: when the order was given.
+ * @param isResumed some may be gone already, and the order was not about what has died since
  * @throws NothingToChangeError
  */
 async function lettersOf(

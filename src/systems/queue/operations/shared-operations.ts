@@ -28,13 +28,17 @@ export interface SharedOperationsDeps {
   room(): number
   /** So many messages wait and are dead now besides those that were. */
   changed(waiting: number, dead: number): void
-  /** As the database has it. @throws QueueOptionError, and Error where the queue keeps no dead letters */
+  /**
+   * As the database has it.
+   * @throws QueueOptionError, and Error where the queue keeps no dead letters
+   */
   letterRow(sent: SentMessage): SharedMessage
 }
 
 /**
- * For as long as the other queue knows a repetition: it may be on a node that answers after several tries of a minute each. If this node ends meanwhile and
- * does not start again, its messages are free after this time.
+ * For as long as the other queue knows a repetition: it may be on a node that answers after several
+ * tries of a minute each. If this node ends meanwhile and does not start again, its messages are
+ * free after this time.
  */
 const RESERVED_SECONDS = REPEAT_WINDOW_MS / 1000
 
@@ -92,7 +96,8 @@ export class SharedOperations implements MessageOperations {
     let bodies: readonly string[] = []
     if (!this.#begun.has(chosen)) {
       this.#begun.add(chosen)
-      // The other queue may have them, and takes them once: left here, they would be delivered twice.
+      // The other queue may have them, and takes them once: left here, they would be delivered
+      // twice.
       bodies = await store.reservedFor(number, chosen.move, RESERVED_SECONDS)
     }
     if (bodies.length === 0) bodies = await store.reserve(number, max, chosen, RESERVED_SECONDS)

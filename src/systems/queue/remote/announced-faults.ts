@@ -1,4 +1,7 @@
-/** What is wrong with the queues of a node, as far as it tells other nodes: they list queues without asking for each of them. */
+/**
+ * What is wrong with the queues of a node, as far as it tells other nodes: they list queues without
+ * asking for each of them.
+ */
 import type { QueueEntry } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
 import { type QueueFault, troubleText } from '../observability/faults.ts'

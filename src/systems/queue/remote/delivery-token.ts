@@ -1,6 +1,7 @@
 /**
- * Token of a delivery to a subscriber of another node. It contains what it acknowledges, so that no node has to remember it; the id
- * of the subscription, which is part of the subscriber's name, is known to those two nodes, and to those in between.
+ * Token of a delivery to a subscriber of another node. It contains what it acknowledges, so that no
+ * node has to remember it; the id of the subscription, which is part of the subscriber's name, is
+ * known to those two nodes, and to those in between.
  */
 export interface DeliveryToken {
   readonly queue: string

@@ -1,8 +1,10 @@
 /**
- * Queues of other nodes and clusters: messages for them, subscriptions to them, and what comes in from others about the queues of this node.
+ * Queues of other nodes and clusters: messages for them, subscriptions to them, and what comes in
+ * from others about the queues of this node.
  *
- * What is for another cluster or node is passed on with new headers, its payload unread. A request for a queue that is not here goes to the node of
- * this cluster that announces it; a request never creates a queue. A sender that got no answer may repeat a request: the queue takes it once
+ * What is for another cluster or node is passed on with new headers, its payload unread. A request
+ * for a queue that is not here goes to the node of this cluster that announces it; a request never
+ * creates a queue. A sender that got no answer may repeat a request: the queue takes it once
  * (idempotent-sends.ts).
  */
 import { copiedText, type LogScope, matchesTopicGlob } from '../../../base/index.ts'
@@ -62,8 +64,8 @@ export interface RemoteSendInit {
   /** 0: do not wait for the queue's node to say that it has the message. */
   readonly requiredClusterAcks?: 0 | 1 | undefined
   /**
-   * Id of the message; default: a new one. A node of this implementation takes a message of an id and a cluster once in five minutes, so that
-   * one whose fate is not known can be sent again.
+   * Id of the message; default: a new one. A node of this implementation takes a message of an id
+   * and a cluster once in five minutes, so that one whose fate is not known can be sent again.
    */
   readonly messageId?: string | undefined
   readonly options?: QueueSendOptions | undefined
@@ -79,7 +81,10 @@ export interface QueueFederationSnapshot extends Readonly<RemoteSends['counts']>
   readonly deliveries_sent: number
   readonly deliveries_received: number
   readonly known_remote_queues: number
-  /** Requests of other nodes that were enqueued, or refused by their queue; sends of whomever that had been here before. */
+  /**
+   * Requests of other nodes that were enqueued, or refused by their queue; sends of whomever that
+   * had been here before.
+   */
   readonly requests_enqueued: number
   readonly requests_refused: number
   readonly requests_duplicate: number
@@ -134,7 +139,8 @@ export class QueueFederation {
   // --- send ---
 
   /**
-   * Sends to a queue wherever it is. Resolves when its node has the message, or with why it has not.
+   * Sends to a queue wherever it is. Resolves when its node has the message, or with why it has
+   * not.
    * @throws QueueOptionError, EncodingError (by way of the promise)
    */
   async send(name: string, payload: unknown, init: RemoteSendInit = {}): Promise<QueueSendResult> {
@@ -181,7 +187,10 @@ export class QueueFederation {
     return isOwn && this.directory.announced(name, targetCluster).length === 0 ? absent(name) : []
   }
 
-  /** Why a message can not be sent to another node. @param entry the node; undefined: none can be reached */
+  /**
+   * Why a message can not be sent to another node.
+   * @param entry the node; undefined: none can be reached
+   */
   #problemOf(
     name: string,
     targetCluster: string | undefined,
@@ -233,7 +242,8 @@ export class QueueFederation {
       subscriber_id: null,
       ack_token: requiredClusterAcks === 0 ? null : idMadeBy(fabric.nodeId, env.random.ulid()),
       required_cluster_acks: requiredClusterAcks,
-      // Numbers throughout, those of the queue if it says them: nodes of the Python implementation break on a null.
+      // Numbers throughout, those of the queue if it says them: nodes of the Python implementation
+      // break on a null.
       options: sendOptions(name, options, defaultOptions(configFrom(entry?.metadata))),
       created_at: env.clock.wall(),
       ...(init.deadLetter && { dead_letter: init.deadLetter }),
@@ -242,7 +252,10 @@ export class QueueFederation {
 
   // --- receive ---
 
-  /** A `queue` message of a link. @param scan of the text it came as */
+  /**
+   * A `queue` message of a link.
+   * @param scan of the text it came as
+   */
   receive(from: string, message: FabricMessage, scan: FabricScan | undefined): void {
     const { clusterId, env, fabric } = this.#deps
     const { headers } = message
@@ -382,7 +395,10 @@ export class QueueFederation {
 
   // --- pass on ---
 
-  /** To another node of this cluster that has the queue. @returns false: there is none */
+  /**
+   * To another node of this cluster that has the queue.
+   * @returns false: there is none
+   */
   #passToQueue(
     from: string,
     message: FabricMessage,
@@ -396,7 +412,10 @@ export class QueueFederation {
     )
   }
 
-  /** To the node of this cluster that waits for the message: the one that made the id. @returns false: there is none */
+  /**
+   * To the node of this cluster that waits for the message: the one that made the id.
+   * @returns false: there is none
+   */
   #passToMaker(
     from: string,
     message: FabricMessage,
@@ -419,7 +438,10 @@ export class QueueFederation {
     return maker !== fabric.nodeId && catalog.node(maker) !== undefined ? [maker] : []
   }
 
-  /** A node of the Python implementation means all of a cluster: each node with a matching queue gets a message of its own. */
+  /**
+   * A node of the Python implementation means all of a cluster: each node with a matching queue
+   * gets a message of its own.
+   */
   #passToAll(
     from: string,
     message: FabricMessage,
@@ -511,7 +533,10 @@ async function addDeadLetter(
   }
 }
 
-/** The function that a client calls for what a message asks: rules about functions hold for both. Undefined: it asks for nothing. */
+/**
+ * The function that a client calls for what a message asks: rules about functions hold for both.
+ * Undefined: it asks for nothing.
+ */
 function functionOf(payload: {
   readonly kind: string
   readonly subscription_id?: string | null

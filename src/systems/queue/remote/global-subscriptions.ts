@@ -1,6 +1,7 @@
 /**
- * Subscriptions of this node to queues anywhere in the fabric. Another node gets the subscription once, as soon as it announces a queue
- * whose name matches. Its messages are sent here, and acknowledged when the subscriber has taken them.
+ * Subscriptions of this node to queues anywhere in the fabric. Another node gets the subscription
+ * once, as soon as it announces a queue whose name matches. Its messages are sent here, and
+ * acknowledged when the subscriber has taken them.
  */
 import {
   type Cancel,
@@ -35,9 +36,15 @@ export interface GlobalSubscriptionInit {
   /** Default: all. */
   readonly topicPattern?: string | undefined
   readonly guarantee?: QueueMessageGuarantee | undefined
-  /** A message is acknowledged when this has returned, or its promise has resolved; else it comes back. */
+  /**
+   * A message is acknowledged when this has returned, or its promise has resolved; else it comes
+   * back.
+   */
   readonly deliver: DeliverMessage
-  /** Longest time for `deliver` to handle a message; default: as of {@link QueueSubscriptionInit.timeoutMs}. */
+  /**
+   * Longest time for `deliver` to handle a message; default: as of
+   * {@link QueueSubscriptionInit.timeoutMs}.
+   */
   readonly timeoutMs?: number | undefined
   /** Default: every cluster that is admitted. */
   readonly targetClusters?: readonly string[] | undefined
@@ -50,7 +57,10 @@ const RETRY_MS = 5_000
 /** A subscription that got lost on its way is missing for so long at most. */
 const REPEAT_MS = 60_000
 
-/** In the metadata of a subscription: its node reports what becomes of deliveries. Nodes of the Python implementation do not. */
+/**
+ * In the metadata of a subscription: its node reports what becomes of deliveries. Nodes of the
+ * Python implementation do not.
+ */
 const ACKNOWLEDGES = '"acknowledges":true'
 
 export function acknowledgesIn({ metadata }: FabricHeaders): boolean {
@@ -89,7 +99,10 @@ export class GlobalSubscriptions {
     return this.#all.size
   }
 
-  /** @returns its id. @throws TooManySubscriptionsError, InvalidOptionError */
+  /**
+   * @returns its id.
+   * @throws TooManySubscriptionsError, InvalidOptionError
+   */
   subscribe(init: GlobalSubscriptionInit): string {
     const { catalog, env, fabric, queues } = this.#context
     if (this.#all.size >= SUBSCRIPTIONS_MAX)
@@ -135,7 +148,10 @@ export class GlobalSubscriptions {
     return this.#all.has(id)
   }
 
-  /** Delivers a message that another node's queue has sent to its subscriber. Resolves with what went wrong; null: nothing. */
+  /**
+   * Delivers a message that another node's queue has sent to its subscriber. Resolves with what
+   * went wrong; null: nothing.
+   */
   async deliver(request: QueueRequest): Promise<string | null> {
     const subscription = this.#all.get(request.subscription_id ?? '')
     if (subscription === undefined) return 'the subscription has ended'

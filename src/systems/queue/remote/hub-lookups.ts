@@ -1,6 +1,6 @@
 /**
- * Queues that the catalog of this node does not list: where clusters use hubs, those know the queues of all. A hub is asked for a queue by name, and
- * its answer holds for a while.
+ * Queues that the catalog of this node does not list: where clusters use hubs, those know the
+ * queues of all. A hub is asked for a queue by name, and its answer holds for a while.
  */
 import type { Clock } from '../../../base/index.ts'
 import { type QueueEntry, RawJson } from '../../../wire/index.ts'

@@ -4,7 +4,10 @@ import type { QueueEntry } from '../../../wire/index.ts'
 import { targetOf } from '../merging/ownership.ts'
 import { announcedFault, isFaulty } from './announced-faults.ts'
 
-/** In the order of the entries, without queues whose messages are being moved to another of them. @param problemOf why a node can not be reached */
+/**
+ * In the order of the entries, without queues whose messages are being moved to another of them.
+ * @param problemOf why a node can not be reached
+ */
 export function listedQueues(
   entries: readonly QueueEntry[],
   problemOf: (nodeId: string) => string | undefined,

@@ -1,4 +1,7 @@
-/** Queues that the catalog no longer lists because their nodes are gone. Deleted queues are not among them. */
+/**
+ * Queues that the catalog no longer lists because their nodes are gone. Deleted queues are not
+ * among them.
+ */
 import type { Cancel } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
 
@@ -27,7 +30,10 @@ const KEPT_SECONDS = 3_600
 
 export class LostQueues {
   readonly #catalog: LostQueuesCatalog
-  /** All that the catalog has, by node and cluster. It lists nothing that has expired, and reports that only with its next pruning. */
+  /**
+   * All that the catalog has, by node and cluster. It lists nothing that has expired, and reports
+   * that only with its next pruning.
+   */
   readonly #announced = new Map<string, NodeQueueNames>()
   readonly #lost = new Map<string, LostQueue>()
   readonly stop: Cancel
@@ -46,7 +52,10 @@ export class LostQueues {
     })
   }
 
-  /** Those whose nodes are not back. @param now Unix seconds */
+  /**
+   * Those whose nodes are not back.
+   * @param now Unix seconds
+   */
   list(now: number): LostQueue[] {
     for (const [key, { at, node_id }] of this.#lost)
       if (now - at > KEPT_SECONDS || this.#catalog.node(node_id) !== undefined)

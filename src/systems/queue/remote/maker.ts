@@ -1,6 +1,6 @@
 /**
- * Ids that name the node that made them. A node of the Python implementation answers a cluster over whichever link it has to it: by its id the
- * answer finds the node that waits.
+ * Ids that name the node that made them. A node of the Python implementation answers a cluster over
+ * whichever link it has to it: by its id the answer finds the node that waits.
  */
 export function idMadeBy(nodeId: string, unique: string): string {
   return `${unique}@${nodeId}`

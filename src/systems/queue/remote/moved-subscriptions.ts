@@ -1,4 +1,6 @@
-/** Subscriptions of this process to a queue of this node, once the queue has moved to another node. */
+/**
+ * Subscriptions of this process to a queue of this node, once the queue has moved to another node.
+ */
 import type { LogScope } from '../../../base/index.ts'
 import type { FollowQueue, QueueSubscription } from '../core/subscriptions.ts'
 import type { GlobalSubscriptions } from './global-subscriptions.ts'

@@ -49,7 +49,10 @@ export class QueueDirectory {
     this.#context = context
   }
 
-  /** What other nodes to which anything may be sent announce of a queue, whether they can be reached or not. */
+  /**
+   * What other nodes to which anything may be sent announce of a queue, whether they can be reached
+   * or not.
+   */
   announced(queue: string, cluster?: string): QueueEntry[] {
     return this.#context.catalog
       .queues(queue, cluster)
@@ -60,7 +63,8 @@ export class QueueDirectory {
   }
 
   /**
-   * Resolves when another node announces a queue, and never after {@link close}: what waits for it goes on when the node starts again.
+   * Resolves when another node announces a queue, and never after {@link close}: what waits for it
+   * goes on when the node starts again.
    * @returns false: none did in that time
    */
   async appears(queue: string, withinMs: number): Promise<boolean> {
@@ -88,7 +92,10 @@ export class QueueDirectory {
     this.#waiting.clear()
   }
 
-  /** The best node for a queue besides this one that can be reached: of this cluster first, then the healthy, then by cluster and node. */
+  /**
+   * The best node for a queue besides this one that can be reached: of this cluster first, then the
+   * healthy, then by cluster and node.
+   */
   find(queue: string, cluster?: string): QueueEntry | undefined {
     let best: QueueEntry | undefined
     for (const entry of this.announced(queue, cluster))
@@ -106,7 +113,10 @@ export class QueueDirectory {
     return { cluster, node: this.find(queue, cluster)?.node_id ?? (isThere ? node : undefined) }
   }
 
-  /** Where a message goes that a stored queue may have already: to that queue, unless its node is back without it. */
+  /**
+   * Where a message goes that a stored queue may have already: to that queue, unless its node is
+   * back without it.
+   */
   locatePinned(queue: string, cluster: string, pin: Pin): Destination {
     const { catalog, fabric } = this.#context
     const same = catalog
@@ -117,7 +127,10 @@ export class QueueDirectory {
     return isAway ? { cluster, node: pin.node } : this.locate(queue, cluster, undefined)
   }
 
-  /** The claim of a node's queue. Undefined: the queue is in memory, is never merged, or can not be reached. */
+  /**
+   * The claim of a node's queue. Undefined: the queue is in memory, is never merged, or can not be
+   * reached.
+   */
   storedClaimAt(queue: string, cluster: string, node: string): string | undefined {
     const { catalog, fabric } = this.#context
     const entry = catalog.queues(queue, cluster).find(({ node_id }) => node_id === node)
@@ -125,7 +138,10 @@ export class QueueDirectory {
     return fabric.nodeProblem(node) === undefined ? claimOf(entry) : undefined
   }
 
-  /** Another node of this cluster that has a queue. @param visited nodes that do not count */
+  /**
+   * Another node of this cluster that has a queue.
+   * @param visited nodes that do not count
+   */
   otherNodeWith(queue: string, visited: readonly string[]): string | undefined {
     return this.#context.catalog
       .queues(queue, this.#context.clusterId)
@@ -133,7 +149,10 @@ export class QueueDirectory {
       ?.node_id
   }
 
-  /** Every node that announces a queue, this one included, with what keeps messages from it, and the one a message sent here goes to. */
+  /**
+   * Every node that announces a queue, this one included, with what keeps messages from it, and the
+   * one a message sent here goes to.
+   */
   explain(queue: string): QueueDecision {
     const { nodeId } = this.#context.fabric
     const entries = this.#context.catalog.queues(queue)
@@ -161,7 +180,10 @@ export class QueueDirectory {
     return cluster === this.#context.clusterId || this.#context.fabric.allowsCluster(cluster)
   }
 
-  /** Whether a queue can be reached and serves its consumers. One whose messages go to another node does not until that node is back. */
+  /**
+   * Whether a queue can be reached and serves its consumers. One whose messages go to another node
+   * does not until that node is back.
+   */
   #delivers(entry: QueueEntry): boolean {
     const target = targetOf(entry)
     return (

@@ -1,9 +1,9 @@
 /**
  * Messages for queues of other nodes, until their nodes have said that they are enqueued.
  *
- * A request that is not acknowledged in time, or whose link or node was lost, is sent again under the same id; a node of this implementation
- * takes it once. It is given up after the message's retries. A request that may have reached a stored queue is pinned to that queue
- * (send-pins.ts).
+ * A request that is not acknowledged in time, or whose link or node was lost, is sent again under
+ * the same id; a node of this implementation takes it once. It is given up after the message's
+ * retries. A request that may have reached a stored queue is pinned to that queue (send-pins.ts).
  */
 import {
   type Cancel,
@@ -101,7 +101,10 @@ export class RemoteSends {
     return this.#pending.size
   }
 
-  /** Resolves when the queue's node has answered, when the tries are used up, or at once where no answer is asked for. */
+  /**
+   * Resolves when the queue's node has answered, when the tries are used up, or at once where no
+   * answer is asked for.
+   */
   send(request: QueueRequest): Promise<QueueSendResult> {
     return new Promise((resolve) => {
       this.counts.total_federated_messages++
@@ -145,13 +148,17 @@ export class RemoteSends {
     for (const send of this.#pending.values()) if (send.hop === nodeId) this.#hasten(send)
   }
 
-  /** A node can be reached directly: what went there through others may have been lost on its way. */
+  /**
+   * A node can be reached directly: what went there through others may have been lost on its way.
+   */
   linkMade(nodeId: string): void {
     for (const send of this.#pending.values())
       if (send.to.node === nodeId && send.hop !== nodeId) this.#hasten(send)
   }
 
-  /** A queue, or all of a node, was withdrawn: what was on its way there may have to go elsewhere. */
+  /**
+   * A queue, or all of a node, was withdrawn: what was on its way there may have to go elsewhere.
+   */
   nodesChanged(): void {
     for (const send of this.#pending.values()) {
       const { node } = send.to
@@ -245,7 +252,9 @@ export class RemoteSends {
     this.#cancelLook = undefined
   }
 
-  /** Ends a send whose node has failed or left, if it can go to no other one: no answer will come. */
+  /**
+   * Ends a send whose node has failed or left, if it can go to no other one: no answer will come.
+   */
   #endLost(send: RemoteSend): boolean {
     const { queue_name: queue } = send.request
     const { node } = send.to

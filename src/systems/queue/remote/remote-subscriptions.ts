@@ -1,6 +1,7 @@
 /**
- * Subscriptions of other nodes to queues of this one. Each is a subscriber of every queue whose name matches, those made later included; what it
- * is handed is sent to its node. A node of this implementation acknowledges it there; for others it is acknowledged when it has left.
+ * Subscriptions of other nodes to queues of this one. Each is a subscriber of every queue whose
+ * name matches, those made later included; what it is handed is sent to its node. A node of this
+ * implementation acknowledges it there; for others it is acknowledged when it has left.
  */
 import { isThenable, type LogScope, matchesTopicGlob } from '../../../base/index.ts'
 import {
@@ -57,7 +58,10 @@ export class RemoteSubscriptions {
     return this.#all.size
   }
 
-  /** @param node that has the subscriber; @param acknowledges it says when the subscriber has taken a message */
+  /**
+   * @param node that has the subscriber
+   * @param acknowledges it says when the subscriber has taken a message
+   */
   subscribe(record: QueueSubscribe, node: string, acknowledges: boolean): void {
     const { source_cluster, subscriber_id, subscription_id: id } = record
     const known = this.#all.get(id)
@@ -89,7 +93,10 @@ export class RemoteSubscriptions {
     return true
   }
 
-  /** The other node says what became of a delivery. @returns false: the acknowledgement is not one of a delivery */
+  /**
+   * The other node says what became of a delivery.
+   * @returns false: the acknowledgement is not one of a delivery
+   */
   acknowledged({ ack_token, error_message, success }: QueueAck): boolean {
     const token = readDeliveryToken(ack_token)
     if (token === undefined) return false
@@ -192,7 +199,10 @@ export class RemoteSubscriptions {
   }
 }
 
-/** Ends a subscription at a queue that this node no longer has. It may be back: a queue that was to move and stays. */
+/**
+ * Ends a subscription at a queue that this node no longer has. It may be back: a queue that was to
+ * move and stays.
+ */
 export function detach(here: Map<Queue, string>, queue: Queue): void {
   const id = here.get(queue)
   if (id !== undefined) queue.unsubscribe(id)

@@ -1,8 +1,9 @@
 /**
  * Messages that were sent to a stored queue whose node has not answered.
  *
- * That queue may have delivered them already, and only it can recognize a repetition. Another queue of the name would deliver them a second time,
- * so a repetition goes to the same queue for {@link AWAY_MS_MAX}.
+ * That queue may have delivered them already, and only it can recognize a repetition. Another queue
+ * of the name would deliver them a second time, so a repetition goes to the same queue for
+ * {@link AWAY_MS_MAX}.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { QueueRequest } from '../../../wire/index.ts'

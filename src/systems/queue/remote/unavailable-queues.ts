@@ -1,9 +1,11 @@
 /**
- * Queues of this cluster whose nodes are away. The catalog forgets a node that is gone after a while; a name must not be given to a second queue
- * only because of that, nor must a queue that was deleted meanwhile come back unnoticed.
+ * Queues of this cluster whose nodes are away. The catalog forgets a node that is gone after a
+ * while; a name must not be given to a second queue only because of that, nor must a queue that was
+ * deleted meanwhile come back unnoticed.
  *
- * A queue in storage is remembered until its node is back, also over a restart of this node. One in memory may be in a part of the network that is
- * cut off, or lost with its node: it is remembered for ten minutes, and not at all if its node stopped in good order.
+ * A queue in storage is remembered until its node is back, also over a restart of this node. One in
+ * memory may be in a part of the network that is cut off, or lost with its node: it is remembered
+ * for ten minutes, and not at all if its node stopped in good order.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Catalog, CatalogChange } from '../../../fabric/index.ts'
@@ -97,7 +99,10 @@ export class UnavailableQueues {
     return [...announced, ...this.#gone(queue).filter(({ entry }) => !known.has(entry.node_id))]
   }
 
-  /** Queues of a name whose nodes have gone within the last ten minutes, and that the catalog does not list: most of them come back. */
+  /**
+   * Queues of a name whose nodes have gone within the last ten minutes, and that the catalog does
+   * not list: most of them come back.
+   */
   lately(queue: string): readonly UnavailableQueue[] {
     const { clusterId, fabric } = this.#deps
     const listed = new Set(fabric.catalog.queues(queue, clusterId).map(({ node_id }) => node_id))
@@ -122,7 +127,10 @@ export class UnavailableQueues {
     return this.#deleted.has(claimOf(entry) ?? '')
   }
 
-  /** Call this before a queue of this node is withdrawn. One that was merged is no sign that the name was deleted. */
+  /**
+   * Call this before a queue of this node is withdrawn. One that was merged is no sign that the
+   * name was deleted.
+   */
   noteWithdrawal(queue: string, isMerged: boolean): void {
     if (isMerged) this.#merged.add(queue)
     else this.#merged.delete(queue)
@@ -164,8 +172,8 @@ export class UnavailableQueues {
   }
 
   /**
-   * Notes which nodes with a queue are gone, and which are back without it: a node announces itself together with its queues. Forgets queues in memory
-   * whose time is over.
+   * Notes which nodes with a queue are gone, and which are back without it: a node announces itself
+   * together with its queues. Forgets queues in memory whose time is over.
    */
   #refresh(queue: string): void {
     const { clusterId, fabric } = this.#deps
@@ -224,7 +232,10 @@ export class UnavailableQueues {
     else this.#queues.get(queue)?.set(node, { entry: known.entry, goneMs: this.#nowMs() })
   }
 
-  /** Its node has no such queue any more. If that was the last one that could be reached, the name was deleted, and with it those that are away. */
+  /**
+   * Its node has no such queue any more. If that was the last one that could be reached, the name
+   * was deleted, and with it those that are away.
+   */
   #ended(queue: string, node: string): void {
     const known = this.#queues.get(queue)?.get(node)
     this.#forget(queue, node)

@@ -1,6 +1,6 @@
 /**
- * The messages of a durable queue that are in its store only. They are fetched a few hundred at a time before they are needed, so that a million
- * of them takes no memory and delays no start.
+ * The messages of a durable queue that are in its store only. They are fetched a few hundred at a
+ * time before they are needed, so that a million of them takes no memory and delays no start.
  */
 import type { Cancel } from '../../../base/index.ts'
 import {
@@ -118,7 +118,10 @@ export class Backlog {
     await this.fetching
   }
 
-  /** Reads from the store, unless a read is under way. A round of deliveries follows, which asks again for what is still missing. */
+  /**
+   * Reads from the store, unless a read is under way. A round of deliveries follows, which asks
+   * again for what is still missing.
+   */
   fetchWith(read: () => Promise<void>): void {
     if (this.#state.isClosed) return
     this.fetching ??= this.#attempt(read).finally(() => {
@@ -127,7 +130,10 @@ export class Backlog {
     })
   }
 
-  /** For callers that wait for messages. @throws StorageError when the latest fetch met damage, which does not pass by itself */
+  /**
+   * For callers that wait for messages.
+   * @throws StorageError when the latest fetch met damage, which does not pass by itself
+   */
   checkReadable(): void {
     if (this.#damage !== undefined) throw this.#damage
   }

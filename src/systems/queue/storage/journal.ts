@@ -1,7 +1,9 @@
 /**
- * Writes to the store what becomes of the messages of a durable queue. All changes of a turn of the event loop are written together.
+ * Writes to the store what becomes of the messages of a durable queue. All changes of a turn of the
+ * event loop are written together.
  *
- * A recorded change is final. A failed write is retried; until it succeeds, callers are warned that the message may be redelivered.
+ * A recorded change is final. A failed write is retried; until it succeeds, callers are warned that
+ * the message may be redelivered.
  */
 import type { Env } from '../../../base/index.ts'
 import type { QueueChange, Storage } from '../../../storage/index.ts'
@@ -10,7 +12,10 @@ import { type DeadLetter, errorLine } from '../../../wire/index.ts'
 import type { StoredMessage } from '../core/stored-message.ts'
 import { UnsavedPairs } from './unsaved-pairs.ts'
 
-/** That a message was delivered matters if its consumer brings the node down; most are acknowledged before it is worth writing. */
+/**
+ * That a message was delivered matters if its consumer brings the node down; most are acknowledged
+ * before it is worth writing.
+ */
 const DELIVERY_MS = 5
 const RETRY_MS = 1_000
 const LOG_INTERVAL_MS = 10_000
@@ -37,7 +42,10 @@ export class Journal {
   #writing: Promise<void> | undefined
   /** Resolves when the changes that were passed to the store last are written. */
   #passed: Promise<void> | undefined
-  /** A caller waits for these changes: the store writes them at once, without waiting for more to share a transaction. */
+  /**
+   * A caller waits for these changes: the store writes them at once, without waiting for more to
+   * share a transaction.
+   */
   #isUrgent = false
   /** Deliveries that are recorded if the messages are still in flight in a moment. */
   #delivered: StoredMessage[] = []
@@ -75,7 +83,10 @@ export class Journal {
     this.record(['bury', id, JSON.stringify(letter)])
   }
 
-  /** Resolves when all that was recorded is durable. @throws StorageError (by way of the promise) */
+  /**
+   * Resolves when all that was recorded is durable.
+   * @throws StorageError (by way of the promise)
+   */
   written(): Promise<void> {
     this.#isUrgent = true
     return this.writtenSoon()
@@ -89,7 +100,10 @@ export class Journal {
     return this.#writing
   }
 
-  /** As {@link written}, also for changes that the store is writing already. It does not reject: a failed write is retried. */
+  /**
+   * As {@link written}, also for changes that the store is writing already. It does not reject: a
+   * failed write is retried.
+   */
   async flushed(): Promise<void> {
     await Promise.allSettled([this.#passed, this.#writing && this.written()])
   }
@@ -100,7 +114,10 @@ export class Journal {
     if (failure !== undefined) throw failure
   }
 
-  /** As {@link written}, blocking the process. @throws StorageError */
+  /**
+   * As {@link written}, blocking the process.
+   * @throws StorageError
+   */
   writeNow(): void {
     const batch = this.#changes
     this.#changes = []

@@ -1,6 +1,7 @@
 /**
- * A message of a durable queue as its store has it: what belongs to it in a line of JSON, then its payload as it came. Stores that were taken over
- * from a Python node have messages as that wrote them.
+ * A message of a durable queue as its store has it: what belongs to it in a line of JSON, then its
+ * payload as it came. Stores that were taken over from a Python node have messages as that wrote
+ * them.
  */
 import { JOB_BODY_START } from '../../../storage/index.ts'
 import {

@@ -1,6 +1,7 @@
 /**
- * The stored messages of a durable queue. A message is written here before its sender has an answer, and stays until it is acknowledged. Only the
- * first messages are in memory too; the backlog fetches the others.
+ * The stored messages of a durable queue. A message is written here before its sender has an
+ * answer, and stays until it is acknowledged. Only the first messages are in memory too; the
+ * backlog fetches the others.
  */
 import {
   type Added,
@@ -56,7 +57,10 @@ export class MessageStore {
   readonly backlog: Backlog
   /** Undefined: the queue is not fair, and its messages in memory are whole. */
   readonly payloads: PagedPayloads | undefined
-  /** So many of the next messages may have been delivered before the node started: no more than it had in memory. */
+  /**
+   * So many of the next messages may have been delivered before the node started: no more than it
+   * had in memory.
+   */
   #suspectsLeft: number
 
   constructor(
@@ -89,7 +93,8 @@ export class MessageStore {
 
   /**
    * Resolves when the message is durable.
-   * @param isDelivered a consumer has it already, so it stays in memory. @throws StorageError (by way of the promise)
+   * @param isDelivered a consumer has it already, so it stays in memory.
+   * @throws StorageError (by way of the promise)
    */
   async add(message: QueueMessage, keys: DuplicateKeys, isDelivered = false): Promise<Added> {
     const row = this.#rowOf(message, keys, isDelivered)
@@ -113,14 +118,21 @@ export class MessageStore {
     return this.#noted(this.#storage.now.queues.add(this.#state.name, row), row)
   }
 
-  /** A stored message has come into memory. If there is no room for it, which only a fair queue allows, its payload is dropped. */
+  /**
+   * A stored message has come into memory. If there is no room for it, which only a fair queue
+   * allows, its payload is dropped.
+   */
   limitMemory({ message_id: id, payload }: QueueMessage): void {
     if (this.payloads === undefined || this.#hasRoom(payload.text.length)) return
     const stored = this.#state.messages.get(id)
     if (stored !== undefined) this.payloads.pageOut(stored)
   }
 
-  /** Stores a dead letter of another queue. @returns its number. @throws StorageError (by way of the promise) */
+  /**
+   * Stores a dead letter of another queue.
+   * @returns its number.
+   * @throws StorageError (by way of the promise)
+   */
   async addDeadLetter(letter: DeadLetter): Promise<number> {
     const sentMs = this.#nowMs()
     const body = storedText(letter.message, this.#state.defaults)
@@ -131,7 +143,11 @@ export class MessageStore {
     return id
   }
 
-  /** Makes a dead letter a message again. @returns undefined: the store has it no more. @throws StorageError (by way of the promise) */
+  /**
+   * Makes a dead letter a message again.
+   * @returns undefined: the store has it no more.
+   * @throws StorageError (by way of the promise)
+   */
   async redrive(id: number, message: QueueMessage): Promise<Added | undefined> {
     const place = this.#placeOf(message, 0, message.payload.text.length, NO_KEYS, false)
     const added = await this.#storage.queues.revive(this.#state.name, id, place)
@@ -167,7 +183,10 @@ export class MessageStore {
     }
   }
 
-  /** Stores keys of messages that another queue had. @throws StorageError (by way of the promise) */
+  /**
+   * Stores keys of messages that another queue had.
+   * @throws StorageError (by way of the promise)
+   */
   addSenderKeys(keys: readonly string[]): Promise<void> {
     const key = `${this.#state.name}\n${this.#state.env.random.ulid()}`
     const endsMs = Math.ceil(this.#nowMs() + REPEAT_WINDOW_MS)
@@ -184,7 +203,11 @@ export class MessageStore {
     }
   }
 
-  /** Removes the messages that are in the store only. @returns how many. @throws StorageError (by way of the promise) */
+  /**
+   * Removes the messages that are in the store only.
+   * @returns how many.
+   * @throws StorageError (by way of the promise)
+   */
   async purge(): Promise<number> {
     const { queues } = this.#storage
     const { name } = this.#state
@@ -220,7 +243,10 @@ export class MessageStore {
     this.limitMemory(message)
   }
 
-  /** @param isOld the file may have changed since it was written. A consumer waits in vain for an answer with a payload that is no JSON. */
+  /**
+   * @param isOld the file may have changed since it was written. A consumer waits in vain for an
+   *   answer with a payload that is no JSON.
+   */
   #messageIn(body: string, isOld: boolean): QueueMessage {
     const message = messageIn(body, this.#state.defaults)
     if (isOld) JSON.parse(message.payload.text)

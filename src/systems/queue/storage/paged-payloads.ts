@@ -1,6 +1,7 @@
 /**
- * The payloads of a durable fair queue. Any key may be next, however late its message was sent, so such a queue has all ready messages in memory. Beyond
- * the first ones it leaves their payloads in the store, and reads them shortly before they are delivered.
+ * The payloads of a durable fair queue. Any key may be next, however late its message was sent, so
+ * such a queue has all ready messages in memory. Beyond the first ones it leaves their payloads in
+ * the store, and reads them shortly before they are delivered.
  */
 import { readIntact, type Storage } from '../../../storage/index.ts'
 import { type QueueMessage, RawJson } from '../../../wire/index.ts'
@@ -13,7 +14,10 @@ import { messageIn } from './message-format.ts'
 /** A payload up to this length stays: the rest of its message takes more memory. */
 const SHORT_CHARACTERS = 200
 const READ_AT_ONCE = 250
-/** Of the messages that were read before, and that a limit has held since, the payloads are dropped again. */
+/**
+ * Of the messages that were read before, and that a limit has held since, the payloads are dropped
+ * again.
+ */
 const READS_KEPT = 4
 /** Stands in a message while `isPagedOut`. */
 const PAGED_OUT = new RawJson('null')
@@ -47,7 +51,10 @@ export class PagedPayloads {
     stored.isPagedOut = true
   }
 
-  /** Begins to read the payload of the next message, and of those after it. A round of deliveries follows. */
+  /**
+   * Begins to read the payload of the next message, and of those after it. A round of deliveries
+   * follows.
+   */
   pageIn(next: StoredMessage): void {
     this.#backlog.fetchWith(async () => {
       const { fairShare } = this.#state
@@ -64,7 +71,10 @@ export class PagedPayloads {
     })
   }
 
-  /** The messages with their payloads, without those that have ended or are damaged. @throws StorageError (by way of the promise) */
+  /**
+   * The messages with their payloads, without those that have ended or are damaged.
+   * @throws StorageError (by way of the promise)
+   */
   async whole(all: readonly StoredMessage[]): Promise<Map<StoredMessage, QueueMessage>> {
     const whole = new Map(all.map((stored) => [stored, stored.message]))
     const missing = all.filter(({ isPagedOut }) => isPagedOut)
@@ -93,7 +103,10 @@ export class PagedPayloads {
     )
   }
 
-  /** A message that can not be read stays in the store, and leaves the queue: those after it are delivered all the same. */
+  /**
+   * A message that can not be read stays in the store, and leaves the queue: those after it are
+   * delivered all the same.
+   */
   #withPayload(stored: StoredMessage, body: string | null): QueueMessage | undefined {
     const { defaults, log, messages, name } = this.#state
     const what = `message ${stored.order} of queue ${name}`

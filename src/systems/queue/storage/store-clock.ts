@@ -1,6 +1,7 @@
 /**
- * The time by which stored messages wait and expire. While a node runs, it passes as the monotonic clock does, so nothing expires or is held back because
- * somebody sets the wall clock. How far the two have come apart is stored too, and the next run of the node goes on from there.
+ * The time by which stored messages wait and expire. While a node runs, it passes as the monotonic
+ * clock does, so nothing expires or is held back because somebody sets the wall clock. How far the
+ * two have come apart is stored too, and the next run of the node goes on from there.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Storage } from '../../../storage/index.ts'
@@ -27,7 +28,8 @@ export function createStoreClock(
   const stored = Number(now.keys.get(NAMESPACE, AHEAD, 0) ?? 0)
   let storedMs = Number.isFinite(stored) ? stored : 0
   const aheadMs = isEmpty ? 0 : storedMs
-  // The clock may also have been set back while no node ran. What was sent last was not sent in the future.
+  // The clock may also have been set back while no node ran. What was sent last was not sent in the
+  // future.
   const startMs = Math.max(clock.wall() * 1000 - aheadMs, now.queues.latestMs())
   const offsetMs = startMs - clock.monotonic()
   const nowMs = (): number => clock.monotonic() + offsetMs

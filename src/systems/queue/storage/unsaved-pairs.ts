@@ -1,6 +1,7 @@
 /**
- * The latest change of each key-value pair that a journal has not written yet. Unlike other changes, those of one pair overwrite each other, so the
- * retry of a failed write must not follow a newer one.
+ * The latest change of each key-value pair that a journal has not written yet. Unlike other
+ * changes, those of one pair overwrite each other, so the retry of a failed write must not follow a
+ * newer one.
  */
 import type { QueueChange } from '../../../storage/index.ts'
 

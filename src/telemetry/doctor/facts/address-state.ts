@@ -1,4 +1,7 @@
-/** How the address of a node answers a dial, which tells apart a process that has ended, one that is stopped, and a machine that can not be reached. */
+/**
+ * How the address of a node answers a dial, which tells apart a process that has ended, one that is
+ * stopped, and a machine that can not be reached.
+ */
 import type { AddressState, PeerFacts } from './node-facts.ts'
 
 const SIGNS: readonly (readonly [AddressState, RegExp])[] = [

@@ -1,8 +1,9 @@
 /**
  * Whose clock is off, by what several nodes say of their own clock and of those they are linked to.
  *
- * No clock is right by itself: what most agree on is the time (the median, as NTP's selection does), and a clock far from it is off. Clocks
- * read one after another differ by the time that took, so this is accurate to seconds, not milliseconds.
+ * No clock is right by itself: what most agree on is the time (the median, as NTP's selection
+ * does), and a clock far from it is off. Clocks read one after another differ by the time that
+ * took, so this is accurate to seconds, not milliseconds.
  */
 import type { NodeFacts } from './node-facts.ts'
 
@@ -16,7 +17,10 @@ export interface ClockOffset {
   readonly evidence: readonly string[]
 }
 
-/** Of every node whose clock is known. @param observedAt Unix seconds by the clock of whoever asks */
+/**
+ * Of every node whose clock is known.
+ * @param observedAt Unix seconds by the clock of whoever asks
+ */
 export function clockOffsets(nodes: readonly NodeFacts[], observedAt?: number): ClockOffset[] {
   const [reference] = nodes
   if (reference === undefined) return []
@@ -63,7 +67,10 @@ export function clockOffsets(nodes: readonly NodeFacts[], observedAt?: number): 
   }))
 }
 
-/** The middle one; of an even number the lower of the two, so that it is some clock's and not between two. */
+/**
+ * The middle one; of an even number the lower of the two, so that it is some clock's and not
+ * between two.
+ */
 function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b)
   return sorted[(sorted.length - 1) >> 1] ?? 0

@@ -1,12 +1,17 @@
 /**
- * Checks that facts have the shape that the rules of the doctor rely on. A node with other facts, of another version or faulty, then counts as one
- * with a bad answer, and does not end the walk. The types of the facts follow from the checks.
+ * Checks that facts have the shape that the rules of the doctor rely on. A node with other facts,
+ * of another version or faulty, then counts as one with a bad answer, and does not end the walk.
+ * The types of the facts follow from the checks.
  *
- * Unknown fields are ignored. Where facts use a fixed set of words, any text is accepted: rules ignore words that they do not know.
+ * Unknown fields are ignored. Where facts use a fixed set of words, any text is accepted: rules
+ * ignore words that they do not know.
  */
 import { isObject, parseConstraint, parseVersion } from '../../../base/index.ts'
 
-/** Returns the path of the wrong value: '' for the value itself; undefined if it is right. @template T what a right value is */
+/**
+ * Returns the path of the wrong value: '' for the value itself; undefined if it is right.
+ * @template T what a right value is
+ */
 export type FactsCheck<T = unknown> = ((value: unknown) => string | undefined) & {
   /** Never there: it carries the type. */
   readonly checked?: readonly [T]
@@ -59,7 +64,10 @@ function mapOf<T>(check: FactsCheck<T>): FactsCheck<Readonly<Record<string, T>>>
   }
 }
 
-/** With a type that stands elsewhere, every field of it has to have a check: one that is added there and forgotten here does not compile. */
+/**
+ * With a type that stands elsewhere, every field of it has to have a check: one that is added there
+ * and forgotten here does not compile.
+ */
 function record<C extends Checks>(checks: C): FactsCheck<RecordOf<C>>
 function record<T>(checks: { readonly [K in keyof Required<T>]: FactsCheck }): FactsCheck<T>
 function record(checks: Checks): FactsCheck {

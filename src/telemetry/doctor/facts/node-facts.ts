@@ -1,8 +1,10 @@
 /**
- * What a node reports to the doctor: everything a diagnosis needs and nothing else, measured by the node itself. Its systems add facts of their own.
+ * What a node reports to the doctor: everything a diagnosis needs and nothing else, measured by the
+ * node itself. Its systems add facts of their own.
  *
- * A node sees its own part only. Several nodes' facts side by side show what none of them can know alone: whose clock is wrong, which end
- * of a link is at fault, whether a node is gone for all or for one.
+ * A node sees its own part only. Several nodes' facts side by side show what none of them can know
+ * alone: whose clock is wrong, which end of a link is at fault, whether a node is gone for all or
+ * for one.
  *
  *     const facts = shapedFacts(body.diagnosis)
  *     if ('missing' in facts) …   // 'peers[2].dial.failures'
@@ -69,8 +71,9 @@ const processFacts = record({
 export type ProcessFacts = FactsOf<typeof processFacts>
 
 /**
- * `refused`: the machine is there, and nothing listens. `silent`: connections are accepted, and nothing is said over them. `unanswered`: there is no
- * connection, for want of a machine or of a way to it.
+ * `refused`: the machine is there, and nothing listens. `silent`: connections are accepted, and
+ * nothing is said over them. `unanswered`: there is no connection, for want of a machine or of a
+ * way to it.
  */
 export type AddressState = 'refused' | 'silent' | 'unanswered'
 
@@ -80,16 +83,25 @@ const link = record({
   /** Null while there is no link. */
   direction: orNull(word<'dialed' | 'accepted' | 'both'>()),
   connected_since: orNull(time),
-  /** Times in the last 10 minutes that the link to the same process broke without a word and was made again. */
+  /**
+   * Times in the last 10 minutes that the link to the same process broke without a word and was
+   * made again.
+   */
   reconnects_10m: number,
   /**
-   * Unix seconds at which another process was linked after one that ended without a goodbye, the latest last; the last few since it said
-   * goodbye. Absent: not reported.
+   * Unix seconds at which another process was linked after one that ended without a goodbye, the
+   * latest last; the last few since it said goodbye. Absent: not reported.
    */
   crash_restarts_at: optional(listOf(time)),
-  /** Unix seconds at which another process was linked after one that said goodbye, the latest last; the last few. Absent: not reported. */
+  /**
+   * Unix seconds at which another process was linked after one that said goodbye, the latest last;
+   * the last few. Absent: not reported.
+   */
   goodbye_restarts_at: optional(listOf(time)),
-  /** Unix seconds at which a process was linked again that another one had replaced, the latest last; the last few. Absent: not reported. */
+  /**
+   * Unix seconds at which a process was linked again that another one had replaced, the latest
+   * last; the last few. Absent: not reported.
+   */
   returned_at: optional(listOf(time)),
   last_disconnect_at: orNull(time),
   last_disconnect_why: orNull(text),
@@ -157,9 +169,14 @@ const peer = record({
   announced_at: optional(orNull(time)),
   /** Null: it is no candidate for a dial. */
   dial: orNull(dial),
-  /** How a further connection to it was answered, where its link is open and silent. Absent: it is not, or that is not known. */
+  /**
+   * How a further connection to it was answered, where its link is open and silent. Absent: it is
+   * not, or that is not known.
+   */
   address: optional(word<AddressState>()),
-  /** Of a node that is gone, or suspected to be. Absent: it is there, or nothing is reported of it. */
+  /**
+   * Of a node that is gone, or suspected to be. Absent: it is there, or nothing is reported of it.
+   */
   lost: optional(lost),
 })
 export type PeerFacts = FactsOf<typeof peer>
@@ -338,9 +355,15 @@ const nodeFacts = record({
   failures: optional(listOf(failure)),
   /** Functions of it whose calls have stopped ending. Absent: not reported. */
   hanging: optional(listOf(hanging)),
-  /** Members of failure detection, this node included, and how many of them it found dead. Absent: not reported. */
+  /**
+   * Members of failure detection, this node included, and how many of them it found dead. Absent:
+   * not reported.
+   */
   members: optional(record({ total: number, failed: number })),
-  /** Certificates that the node shows to clients and other nodes. Absent: it has none, or reports none. */
+  /**
+   * Certificates that the node shows to clients and other nodes. Absent: it has none, or reports
+   * none.
+   */
   certificates: optional(listOf(certificate)),
   /** Other nodes that have its name, and since when. Absent: there are none. */
   namesakes: optional(
@@ -348,13 +371,16 @@ const nodeFacts = record({
       name: text,
       nodes: listOf(text),
       since: time,
-      /** When one of them last gave a sign of life, while this node ran. Absent: none did, or it is not reported. */
+      /**
+       * When one of them last gave a sign of life, while this node ran. Absent: none did, or it is
+       * not reported.
+       */
       answered_at: optional(time),
     }),
   ),
   /**
-   * Nodes by their release where there are several, and since when. Only one node of the fabric reports it. Absent: all have the same, or another
-   * node reports it.
+   * Nodes by their release where there are several, and since when. Only one node of the fabric
+   * reports it. Absent: all have the same, or another node reports it.
    */
   releases: optional(record({ nodes: mapOf(listOf(text)), since: time })),
   /** Unacknowledged alerts. Absent: not reported. */
@@ -379,8 +405,8 @@ export interface UnreachableNode {
   readonly node_id: string | null
   readonly monitoring_url: string
   /**
-   * `refused`: nothing listens there. `timeout`: no connection came about in time. `silent`: there was one, and no answer over it.
-   * `bad_answer`: one that is not a node's.
+   * `refused`: nothing listens there. `timeout`: no connection came about in time. `silent`: there
+   * was one, and no answer over it. `bad_answer`: one that is not a node's.
    */
   readonly reason: 'refused' | 'timeout' | 'silent' | 'bad_answer'
   readonly error: string

@@ -1,4 +1,7 @@
-/** Unacknowledged alerts of nodes: a figure beyond its last limit. It is no cause of anything; it stands below the problem of what it consists of. */
+/**
+ * Unacknowledged alerts of nodes: a figure beyond its last limit. It is no cause of anything; it
+ * stands below the problem of what it consists of.
+ */
 import { figureText } from '../../alerts/thresholds.ts'
 import { commands } from '../commands.ts'
 import { asSentence, duration, type Examination } from '../examination.ts'
@@ -74,7 +77,8 @@ function effectsOf({ alert, by, named }: LastingAlert): string[] {
   if (contributor?.function === undefined) return []
   // The error itself names a disk that is full.
   const isOfStorage = /\b(disk|storage)\b/i.test(message)
-  // Calls over a link that is cut take until it is given up. `queue_send` and its like wait for another node.
+  // Calls over a link that is cut take until it is given up. `queue_send` and its like wait for
+  // another node.
   const hasWaited =
     metric === 'avg_latency_ms' ||
     by.refusals.some(

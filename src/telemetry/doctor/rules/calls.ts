@@ -25,7 +25,10 @@ interface CallFault {
   readonly remedy: (name: string) => string
 }
 
-/** By the reason of the refusal. Reasons that are about ways and nodes, not about functions, are the business of other rules. */
+/**
+ * By the reason of the refusal. Reasons that are about ways and nodes, not about functions, are the
+ * business of other rules.
+ */
 const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
   version: {
     severity: 'warning',
@@ -147,7 +150,10 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
     .filter(({ by, gone }) => !gone.some((nodeId) => isRestarting(by, nodeId)))
 }
 
-/** Its link ended a moment ago: a node that is started again is back soon, and has its functions with it. */
+/**
+ * Its link ended a moment ago: a node that is started again is back soon, and has its functions
+ * with it.
+ */
 function isRestarting({ peers, wall_clock: now }: NodeFacts, nodeId: string): boolean {
   const lostAt = peers.find(({ node_id }) => node_id === nodeId)?.link?.last_disconnect_at
   return lostAt != null && now - lostAt < SETTLING_SECONDS

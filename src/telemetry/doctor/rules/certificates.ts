@@ -1,4 +1,6 @@
-/** Certificates that end: nobody can connect from then on, and the node itself would notice nothing. */
+/**
+ * Certificates that end: nobody can connect from then on, and the node itself would notice nothing.
+ */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
 import type { CertificateFacts, NodeFacts } from '../facts/node-facts.ts'

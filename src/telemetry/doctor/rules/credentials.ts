@@ -37,12 +37,18 @@ function remedyFor(node: string, peer: string): string {
   return `Set peer_auth_token or peer_api_key of ${node} to one that ${peer} has in peer_auth_tokens or peer_api_keys (without any of these: in auth_tokens or api_keys).`
 }
 
-/** As nodes of every release and implementation say it: the HTTP status at the door, or the answer to a STATUS. */
+/**
+ * As nodes of every release and implementation say it: the HTTP status at the door, or the answer
+ * to a STATUS.
+ */
 export function isCredentialRefused({ last_error }: PeerDialFacts): boolean {
   return /answered 401\b|admits clients, not nodes|peer credential is required/.test(last_error)
 }
 
-/** As the fabric sees it that does not let the node in. Programs that show a wrong token are none of this: only nodes say who they are. */
+/**
+ * As the fabric sees it that does not let the node in. Programs that show a wrong token are none of
+ * this: only nodes say who they are.
+ */
 export const nodeRefused = rule({
   code: 'peer_refused',
   find: (exam: Examination) =>
@@ -78,7 +84,10 @@ export function nodeRefusal(
 const NAME_SHOWN_MAX = 100
 const NODE_REFUSAL = /^node (\S+)(?: \('(.*?)'\))?, by its own word: /
 
-/** What each refusal of a peer means; those of a node that is leaving, or that met itself, mean nothing. */
+/**
+ * What each refusal of a peer means; those of a node that is leaving, or that met itself, mean
+ * nothing.
+ */
 const REFUSAL_REMEDIES: Readonly<Record<string, string>> = {
   own_id_in_use: 'Give one of the two nodes another address: both go by the same node id.',
   identity_required:

@@ -116,7 +116,8 @@ export const linkMissing = rule({
 
 function isThere(failed: FailedDials): boolean {
   const { exam, peer } = failed
-  // No process listens there: whoever takes the node for alive may not have noticed yet that it has ended.
+  // No process listens there: whoever takes the node for alive may not have noticed yet that it has
+  // ended.
   if (addressStateOf(peer) === 'refused' && !hasLivedOn(failed)) return false
   return (
     exam.node(peer.node_id) !== undefined ||
@@ -134,7 +135,10 @@ function hasLivedOn({ by, exam, peer }: FailedDials): boolean {
   return Math.min(seenAt, by.wall_clock) - brokeAt > UNDER_WAY_SECONDS
 }
 
-/** A node that was away, and is back, may not have been dialed yet: then the failures are from before. */
+/**
+ * A node that was away, and is back, may not have been dialed yet: then the failures are from
+ * before.
+ */
 function wasDialedSince({ by, dial, exam, peer }: FailedDials): boolean {
   const { last_at: dialedAt, reason } = dial
   if (dialedAt === undefined) return true
@@ -148,7 +152,10 @@ function wasDialedSince({ by, dial, exam, peer }: FailedDials): boolean {
   return dialedAt !== null && dialedAt > upSince + pause
 }
 
-/** Nothing comes over a link, and others reach the node: a way that is cut in one direction looks like this, too. */
+/**
+ * Nothing comes over a link, and others reach the node: a way that is cut in one direction looks
+ * like this, too.
+ */
 export const linkSilent = rule({
   code: 'link_missing',
   find: (exam: Examination) =>

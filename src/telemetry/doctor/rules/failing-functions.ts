@@ -1,4 +1,7 @@
-/** Functions that do not work where they run: they throw, or do not end in time. Who calls them, and who waits for them, is not at fault. */
+/**
+ * Functions that do not work where they run: they throw, or do not end in time. Who calls them, and
+ * who waits for them, is not at fault.
+ */
 import type { Refusal } from '../../refusals.ts'
 import { commands } from '../commands.ts'
 import { asSentence, duration, type Examination, timesOf, timesRefused } from '../examination.ts'
@@ -17,7 +20,8 @@ import {
 } from '../thresholds.ts'
 
 /**
- * Not for a slip or two, not where it works for most callers or for most calls, and not any more once it works again.
+ * Not for a slip or two, not where it works for most callers or for most calls, and not any more
+ * once it works again.
  * @param now by the clock of its node, Unix seconds
  */
 export function isFailing(
@@ -85,8 +89,8 @@ interface Hanging {
 }
 
 /**
- * A function that hung and works again. Calls from before still time out: that is no problem by itself, and the reason of figures that are made of
- * them.
+ * A function that hung and works again. Calls from before still time out: that is no problem by
+ * itself, and the reason of figures that are made of them.
  */
 export const functionsThatHung = rule({
   code: 'function_timed_out',
@@ -117,7 +121,10 @@ function remedyOf(name: string): string {
   return `Find what '${name}' waits for (a database, another service, a lock), and give that its own time limit; call.signal aborts at the deadline.`
 }
 
-/** Functions that do not end, as reported by the nodes that run them: first by the calls that are open, later by those that timed out. */
+/**
+ * Functions that do not end, as reported by the nodes that run them: first by the calls that are
+ * open, later by those that timed out.
+ */
 export const hangingFunctions = rule({
   code: 'function_timed_out',
   find: functionsThatHang,

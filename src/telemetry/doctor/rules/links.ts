@@ -16,7 +16,10 @@ interface Flapping {
   readonly brokeAt: readonly number[]
 }
 
-/** Both ends count the same breaks. A node whose links to several others flap is the one to look at, so that is one finding. */
+/**
+ * Both ends count the same breaks. A node whose links to several others flap is the one to look at,
+ * so that is one finding.
+ */
 export function linkFaults(exam: Examination): Suspicion[] {
   const flapping = flappingLinks(exam)
   const counts = new Map<string, number>()
@@ -61,7 +64,10 @@ export function linkFaults(exam: Examination): Suspicion[] {
   })
 }
 
-/** One that has held for a while now is mended, and one to a node that has left is nobody's any more. */
+/**
+ * One that has held for a while now is mended, and one to a node that has left is nobody's any
+ * more.
+ */
 function flappingLinks(exam: Examination): Flapping[] {
   const links = new Map<string, Flapping>()
   for (const node of exam.nodes) {

@@ -1,4 +1,7 @@
-/** What a node has to say and cannot: lines of its log that nobody takes, and alerts that reach nobody. */
+/**
+ * What a node has to say and cannot: lines of its log that nobody takes, and alerts that reach
+ * nobody.
+ */
 import { commands } from '../commands.ts'
 import { duration, type Examination, type Refused, timesOf } from '../examination.ts'
 import { rule } from '../rule.ts'

@@ -1,4 +1,7 @@
-/** Nodes that are gone without a goodbye, as those that miss them report it: the evidence of several rules. */
+/**
+ * Nodes that are gone without a goodbye, as those that miss them report it: the evidence of several
+ * rules.
+ */
 
 import { plainError } from '../../reason-words.ts'
 import { duration, type Examination, type Sighting } from '../examination.ts'
@@ -72,7 +75,10 @@ function lossOfNode(
   }
 }
 
-/** A refusal and a silence are each the word of its machine; that nothing answers may be the fault of the way there. */
+/**
+ * A refusal and a silence are each the word of its machine; that nothing answers may be the fault
+ * of the way there.
+ */
 function addressOf(gone: readonly Sighting[]): AddressState | undefined {
   const states = new Set(gone.map(({ peer }) => addressStateOf(peer)))
   return (['refused', 'silent', 'unanswered'] as const).find((state) => states.has(state))
@@ -102,7 +108,8 @@ function takenBy(exam: Examination, gone: readonly Sighting[]): Taken | undefine
 
 function isGone({ by, peer }: Sighting, unanswered: UnreachableNode | undefined): boolean {
   if (peer.liveness === 'failed') return !wasJustSeen(by.wall_clock, peer)
-  // A verdict takes longer where many are silent at once. That nothing answers at its address is a second sign.
+  // A verdict takes longer where many are silent at once. That nothing answers at its address is a
+  // second sign.
   if (peer.liveness === 'suspect' && peer.linked && addressStateOf(peer) === 'unanswered')
     return by.wall_clock - (peer.suspected_since ?? by.wall_clock) >= LINK_LOST_SECONDS
   if (
@@ -117,7 +124,10 @@ function isGone({ by, peer }: Sighting, unanswered: UnreachableNode | undefined)
   return by.wall_clock - (peer.link.last_disconnect_at ?? by.wall_clock) >= LINK_LOST_SECONDS
 }
 
-/** Nodes that were cut off spread what they missed meanwhile: that holds until the node that is said to be dead contradicts it. */
+/**
+ * Nodes that were cut off spread what they missed meanwhile: that holds until the node that is said
+ * to be dead contradicts it.
+ */
 function wasJustSeen(now: number, { announced_at, last_seen_at }: PeerFacts): boolean {
   return now - Math.max(announced_at ?? 0, last_seen_at ?? 0) < UNDER_WAY_SECONDS
 }
@@ -127,13 +137,19 @@ export function livedOn({ announced_at: at, link }: PeerFacts): boolean {
   return typeof at === 'number' && at - (link?.last_disconnect_at ?? at) > UNDER_WAY_SECONDS
 }
 
-/** Since its link broke, or since it was found dead: where the network is silent, the link stays open for longer. */
+/**
+ * Since its link broke, or since it was found dead: where the network is silent, the link stays
+ * open for longer.
+ */
 function goneSeconds({ by, peer }: Sighting): number {
   const missedAt = peer.liveness === 'failed' ? peer.liveness_since : peer.suspected_since
   return by.wall_clock - Math.min(linkBrokeAt(peer) ?? by.wall_clock, missedAt ?? by.wall_clock)
 }
 
-/** When the link went with the node: not while one is open, not with a goodbye, and not long before failure detection found it dead. */
+/**
+ * When the link went with the node: not while one is open, not with a goodbye, and not long before
+ * failure detection found it dead.
+ */
 function linkBrokeAt({
   link,
   linked,
@@ -147,7 +163,10 @@ function linkBrokeAt({
     : brokeAt
 }
 
-/** How one node came to miss another, a few words for each thing it noticed. @param now of that node's clock, Unix seconds */
+/**
+ * How one node came to miss another, a few words for each thing it noticed.
+ * @param now of that node's clock, Unix seconds
+ */
 export function lossOf(peer: PeerFacts, now: number): string[] {
   const { dial, link, liveness, liveness_since, linked, suspected_since: suspectedAt } = peer
   const brokeAt = linkBrokeAt(peer)

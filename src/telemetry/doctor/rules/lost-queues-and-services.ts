@@ -5,7 +5,10 @@ import { rule } from '../rule.ts'
 import { subjects } from '../subjects.ts'
 import { type Loss, lossesIn, type Taken } from './lost-nodes.ts'
 
-/** Reported in all, of each kind: a cluster that is cut off may have had hundreds, and they must not hide other problems. */
+/**
+ * Reported in all, of each kind: a cluster that is cut off may have had hundreds, and they must not
+ * hide other problems.
+ */
 const REPORTED_MAX = 25
 
 interface Missing<Thing> {

@@ -1,6 +1,7 @@
 /**
- * Several nodes that are lost at once. Nodes of one place hardly ever all end in the same minute: the way to them does, or what they all depend on. Each side of
- * a cut sees the other one vanish, so each says how much of the fabric it still sees.
+ * Several nodes that are lost at once. Nodes of one place hardly ever all end in the same minute:
+ * the way to them does, or what they all depend on. Each side of a cut sees the other one vanish,
+ * so each says how much of the fabric it still sees.
  */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
@@ -90,7 +91,10 @@ export const clusterLost = rule({
   effects: ({ losses }) => losses.map(({ node }) => `cut:${node}`),
 })
 
-/** For nodes of other clusters: no node of it is left that they know. Where they know none, as behind a hub, no route leads there. */
+/**
+ * For nodes of other clusters: no node of it is left that they know. Where they know none, as
+ * behind a hub, no route leads there.
+ */
 function isOutOfReach({ nodes }: Examination, cluster: string, lost: number): boolean {
   return nodes.every(({ cluster_id: own, routes }) => {
     const destination = routes.destinations.find(({ cluster_id }) => cluster_id === cluster)
@@ -127,7 +131,10 @@ export const nodesCutOff = rule({
   causes: (lost) => [...lost.losses.map(({ node }) => `cut:${node}`), ...causesOf(lost)],
 })
 
-/** No process of a machine that is up ends like this: its kernel would close the link, or refuse the next one. */
+/**
+ * No process of a machine that is up ends like this: its kernel would close the link, or refuse the
+ * next one.
+ */
 function isCutOff({ address, sightings }: Loss): boolean {
   return (
     address === 'unanswered' || (address === undefined && sightings.some(({ peer }) => peer.linked))

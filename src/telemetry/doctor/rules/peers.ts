@@ -1,4 +1,6 @@
-/** The rules about nodes and what keeps them apart, in the order in which they explain each other. */
+/**
+ * The rules about nodes and what keeps them apart, in the order in which they explain each other.
+ */
 
 import type { Rule } from '../rule.ts'
 import { certificateExpired, certificateExpiring } from './certificates.ts'

@@ -24,7 +24,10 @@ const ADMISSION_REMEDIES: Readonly<Record<string, string>> = {
     'Raise security_policy.max_cross_federation_requests_per_minute of that node, or have the other cluster call less often.',
 }
 
-/** A node of a cluster that is not let in keeps knocking. One finding for each two clusters, not for each two nodes. */
+/**
+ * A node of a cluster that is not let in keeps knocking. One finding for each two clusters, not for
+ * each two nodes.
+ */
 const refusedClusters = rule({
   ...refusalColumns,
   code: 'policy_blocks_peer',
@@ -43,7 +46,10 @@ const refusedClusters = rule({
   command: ({ refusal }) => commands.explainRoute(refusal.subject),
 })
 
-/** A configured peer that the node's own rules, or those of the other side, keep it from being linked to. */
+/**
+ * A configured peer that the node's own rules, or those of the other side, keep it from being
+ * linked to.
+ */
 const unwantedSeeds = rule({
   code: 'policy_blocks_peer',
   find: (exam: Examination) =>
@@ -83,7 +89,10 @@ const refusedRequests = rule({
   command: ({ refusal }) => commands.explainFunction(refusal.subject),
 })
 
-/** A route policy is meant to keep routes out. It is a fault when it leaves no way to a cluster whose nodes this one knows. */
+/**
+ * A route policy is meant to keep routes out. It is a fault when it leaves no way to a cluster
+ * whose nodes this one knows.
+ */
 const refusedRoutes = rule({
   ...refusalColumns,
   code: 'policy_blocks_route',

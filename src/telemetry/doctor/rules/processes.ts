@@ -33,7 +33,8 @@ export const memoryShort = rule({
     'Start it again before that happens, with more memory if it needs it: NODE_OPTIONS=--max-old-space-size=MB. If it grows again, mpreg debug bundle --heap shows by what.',
   command: ({ node_id }) => commands.explainPeer(node_id),
   many: 'nodes have nearly used up their memory',
-  // With little left, garbage collection takes most of the time. Who needs the node notices its end before it is known to be gone.
+  // With little left, garbage collection takes most of the time. Who needs the node notices its end
+  // before it is known to be gone.
   causes: ({ node_id }) => [`memory:${node_id}`, `peer:${node_id}`],
 })
 
@@ -113,7 +114,10 @@ export const blockedLoops = rule({
   acted: ({ stalls }) => stalls.map(periodOf),
 })
 
-/** The node was ready to run, and its machine ran something else. A busy machine on which everything gets done is no fault. */
+/**
+ * The node was ready to run, and its machine ran something else. A busy machine on which everything
+ * gets done is no fault.
+ */
 export const starvedNodes = rule({
   code: 'cpu_starved',
   find: (exam: Examination) => stalledNodes(exam, isStarved),

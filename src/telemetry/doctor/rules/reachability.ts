@@ -1,9 +1,11 @@
 /**
- * Which faults can be why a cluster is out of reach: those at a node or link that the way to it leads over.
+ * Which faults can be why a cluster is out of reach: those at a node or link that the way to it
+ * leads over.
  *
- * A way begins in a node's own cluster, so its links inside that cluster would be on every way. They lead out of it for nobody, and explain
- * nothing. A node of the own cluster that is gone is another matter: it may have been the bridge, and if the former route is unknown,
- * that is the likely explanation.
+ * A way begins in a node's own cluster, so its links inside that cluster would be on every way.
+ * They lead out of it for nobody, and explain nothing. A node of the own cluster that is gone is
+ * another matter: it may have been the bridge, and if the former route is unknown, that is the
+ * likely explanation.
  */
 import type { Examination } from '../examination.ts'
 import type { DestinationFacts, NodeFacts } from '../facts/node-facts.ts'
@@ -35,7 +37,10 @@ export function waitingAt(nodeId: string): string {
   return `waiting:${nodeId}`
 }
 
-/** What a node keeps out of reach that is gone, or does not answer: what lies behind its own cluster, and behind those it had links to. */
+/**
+ * What a node keeps out of reach that is gone, or does not answer: what lies behind its own
+ * cluster, and behind those it had links to.
+ */
 export function causesOfLoss(exam: Examination, nodeId: string): string[] {
   const linked = (exam.sightings.get(nodeId) ?? [])
     .filter(({ peer }) => peer.link !== null)
@@ -75,7 +80,10 @@ function clustersOf(exam: Examination, nodeIds: readonly string[]): string[] {
   ]
 }
 
-/** All clusters on the shortest ways over links that are, were or should be; none where no such way is known. */
+/**
+ * All clusters on the shortest ways over links that are, were or should be; none where no such way
+ * is known.
+ */
 function wayBetween({ neighbours }: Examination, from: string, to: string): string[] {
   const there = distances(neighbours, from)
   const length = there.get(to)
@@ -91,7 +99,8 @@ function distances(
   from: string,
 ): ReadonlyMap<string, number> {
   const hops = new Map([[from, 0]])
-  // A map is walked in the order of insertion, and goes on over what is added meanwhile: breadth first.
+  // A map is walked in the order of insertion, and goes on over what is added meanwhile: breadth
+  // first.
   for (const [cluster, count] of hops) {
     for (const next of neighbours.get(cluster) ?? []) if (!hops.has(next)) hops.set(next, count + 1)
   }

@@ -1,4 +1,7 @@
-/** Nodes that end and come back as another process, again and again: without a goodbye they crash, with one somebody stops them. */
+/**
+ * Nodes that end and come back as another process, again and again: without a goodbye they crash,
+ * with one somebody stops them.
+ */
 import { commands } from '../commands.ts'
 import { duration, type Examination, type Sighting } from '../examination.ts'
 import type { Suspicion } from '../finding.ts'

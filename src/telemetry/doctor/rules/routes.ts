@@ -23,8 +23,9 @@ export function routeFaults(exam: Examination): Suspicion[] {
 }
 
 /**
- * One finding for the setting, however many clusters it keeps out of reach. A message may also run out of hops because it strayed, while ways were being
- * found, and its sender tries another way: that is a fault only where it goes on, and then of whoever sends with too small a budget.
+ * One finding for the setting, however many clusters it keeps out of reach. A message may also run
+ * out of hops because it strayed, while ways were being found, and its sender tries another way:
+ * that is a fault only where it goes on, and then of whoever sends with too small a budget.
  */
 function shortBudgets(exam: Examination): Suspicion[] {
   const tooFar = exam.nodes.flatMap((node) =>
@@ -105,7 +106,10 @@ export function isForwarded({
   return FORWARDED.has(reason)
 }
 
-/** The path shows clusters. Where it fits the budget and is refused all the same, the way to its border takes a hop inside the node's own cluster. */
+/**
+ * The path shows clusters. Where it fits the budget and is refused all the same, the way to its
+ * border takes a hop inside the node's own cluster.
+ */
 function hopsTo({ settings }: NodeFacts, { planned_path }: DestinationFacts): number {
   return Math.max(planned_path.length - 1, settings.fabric_routing_max_hops + 1)
 }
@@ -169,7 +173,10 @@ function isRelinked({ peers, wall_clock: now }: NodeFacts): boolean {
   )
 }
 
-/** Routes to the cluster were refused for the time in them: the clock of who announced them is ahead. */
+/**
+ * Routes to the cluster were refused for the time in them: the clock of who announced them is
+ * ahead.
+ */
 function effectsOfClocks(
   announcements: readonly Refused[],
   node: NodeFacts,
@@ -208,7 +215,10 @@ const keyColumns = {
   command: ({ cluster_id }: HeldKeys) => commands.explainRoute(cluster_id),
 } as const
 
-/** A cluster that used to sign and has no valid key left. Of one that nobody knows any more, keys may end. */
+/**
+ * A cluster that used to sign and has no valid key left. Of one that nobody knows any more, keys
+ * may end.
+ */
 const keyExpired = rule({
   ...keyColumns,
   code: 'route_key_expired',

@@ -1,4 +1,7 @@
-/** A node that is gone without a goodbye: ended, stopped, or out of reach, by how its address answers. */
+/**
+ * A node that is gone without a goodbye: ended, stopped, or out of reach, by how its address
+ * answers.
+ */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
 import { rule } from '../rule.ts'
@@ -45,7 +48,10 @@ const UNANSWERED =
   'Check its machine, and the network to it: nothing answers at its address. If the machine is up, the node may still run.'
 const NOT_KNOWN = 'Check its process and machine, and start it again.'
 
-/** A node whose work others do is no emergency, and one that is missed does not become less of one with time. */
+/**
+ * A node whose work others do is no emergency, and one that is missed does not become less of one
+ * with time.
+ */
 export function severityOf({ taken }: Loss): 'critical' | 'warning' {
   return taken === undefined ||
     taken.functions.length + taken.queues.length + taken.services.length > 0

@@ -1,4 +1,7 @@
-/** Logs when the wall clock of the machine jumps: time stamps and calendars follow it, and whoever compares two logs has to know. */
+/**
+ * Logs when the wall clock of the machine jumps: time stamps and calendars follow it, and whoever
+ * compares two logs has to know.
+ */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { duration } from '../examination.ts'
 

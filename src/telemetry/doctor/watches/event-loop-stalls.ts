@@ -1,12 +1,15 @@
 /**
- * Detects a blocked event loop with a timer: if it fires late, nothing else could run meanwhile either.
+ * Detects a blocked event loop with a timer: if it fires late, nothing else could run meanwhile
+ * either.
  *
- * The same watch works in virtual time, where a stalled node's timers wait. A stall is seen whole only if it outlasts the rest of a tick,
- * so one is reported up to a tick shorter than it was. Where it is known how long the loop was idle, there is no need to look so often: what was
- * busy before the timer was due, more than usual, belongs to the stall.
+ * The same watch works in virtual time, where a stalled node's timers wait. A stall is seen whole
+ * only if it outlasts the rest of a tick, so one is reported up to a tick shorter than it was.
+ * Where it is known how long the loop was idle, there is no need to look so often: what was busy
+ * before the timer was due, more than usual, belongs to the stall.
  *
- * A process that got no processor stands still as well, and then the machine is at fault. The wait for one is counted since the last reading, so it
- * may be too long by what the process waited within two seconds of ticks in time. A function that waits for a disk or a lock uses no processor
+ * A process that got no processor stands still as well, and then the machine is at fault. The wait
+ * for one is counted since the last reading, so it may be too long by what the process waited
+ * within two seconds of ticks in time. A function that waits for a disk or a lock uses no processor
  * either, but it does not wait for one.
  */
 import type { Env } from '../../../base/index.ts'
@@ -14,7 +17,10 @@ import type { Stall } from '../facts/node-facts.ts'
 
 export type StallWatch = ReturnType<typeof createStallWatch>
 
-/** Time between ticks, ms: half of the shortest stall that is a fault, which is then noted wherever it falls. */
+/**
+ * Time between ticks, ms: half of the shortest stall that is a fault, which is then noted wherever
+ * it falls.
+ */
 const TICK_MS = 500
 /** The same where the idle time is known. */
 const LONG_TICK_MS = 1_000
@@ -22,18 +28,26 @@ const DELAYS_KEPT_MS = 60_000
 /** Later than this, ms, is a stall worth remembering: a probe's timeout. */
 const STALL_NOTED_MS = 500
 const STALLS_KEPT = 32
-/** To read the wait for a processor costs more than the rest of a tick, so it is read at one of these many, and at each that comes late. */
+/**
+ * To read the wait for a processor costs more than the rest of a tick, so it is read at one of
+ * these many, and at each that comes late.
+ */
 const TICKS_PER_READING = 4
 /** Ticks later than this, ms, show that the machine is busy. */
 const LATE_MS = 5
-/** With a timer this late, ms, the loop stood still. Earlier ones may have waited for many short turns. */
+/**
+ * With a timer this late, ms, the loop stood still. Earlier ones may have waited for many short
+ * turns.
+ */
 const STOOD_STILL_MS = 50
 /** Weight of a tick in what the loop is usually busy. */
 const USUAL_GAIN = 0.1
 
 /**
- * @param cpuWaitMs how long this thread has waited for a processor since it began; undefined where that is not known
- * @param loopIdleMs how long its event loop has had nothing to do; undefined where that is not known
+ * @param cpuWaitMs how long this thread has waited for a processor since it began; undefined where
+ *   that is not known
+ * @param loopIdleMs how long its event loop has had nothing to do; undefined where that is not
+ *   known
  */
 export function createStallWatch(
   { clock, log: root, timers }: Pick<Env, 'clock' | 'log' | 'timers'>,

@@ -1,6 +1,7 @@
 /**
- * Functions of a node that throw: how many of their calls, for how many callers, and what they say. Calls are counted from the first failure on, and
- * only while a function fails: those that work cost nothing.
+ * Functions of a node that throw: how many of their calls, for how many callers, and what they say.
+ * Calls are counted from the first failure on, and only while a function fails: those that work
+ * cost nothing.
  */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import type { FailureFacts } from '../facts/node-facts.ts'
@@ -58,7 +59,10 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
   }
 
   return {
-    /** A call began. False: the function has not failed for a while, and its calls need not be counted. */
+    /**
+     * A call began. False: the function has not failed for a while, and its calls need not be
+     * counted.
+     */
     called(fun: string, caller: string): boolean {
       const nowMs = clock.monotonic()
       const failing = functions.get(fun)
@@ -135,7 +139,10 @@ function recent({ slots }: Failing, nowMs: number): Slot[] {
   return slots.filter(({ atMs }) => nowMs - atMs <= RECENT_SECONDS * 1000)
 }
 
-/** The longest time until now in which that share of the calls failed: what was well before says nothing about now. None: it is well. */
+/**
+ * The longest time until now in which that share of the calls failed: what was well before says
+ * nothing about now. None: it is well.
+ */
 function failingSince(slots: readonly Slot[]): readonly Slot[] {
   let calls = 0
   let failed = 0

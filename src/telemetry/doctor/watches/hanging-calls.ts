@@ -1,6 +1,7 @@
 /**
- * Functions of a node whose calls have stopped ending. Their callers give up after half a minute; that calls are open for much longer than any before, and
- * none ends, shows earlier. Calls that are quick cost nothing here: open ones are looked at every few seconds.
+ * Functions of a node whose calls have stopped ending. Their callers give up after half a minute;
+ * that calls are open for much longer than any before, and none ends, shows earlier. Calls that are
+ * quick cost nothing here: open ones are looked at every few seconds.
  */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import type { HangingFacts } from '../facts/node-facts.ts'
@@ -48,7 +49,9 @@ interface Hang {
 
 /** No quick call takes longer: slower ones are reported here. */
 const QUICK_MS = 1_000
-/** Of two looks, the first sees that a call has ended since the last, and the second that none has. */
+/**
+ * Of two looks, the first sees that a call has ended since the last, and the second that none has.
+ */
 const QUIET_MS = 4_000
 /** Other nodes hear of changed times after so long at the latest. */
 const HEARD_MS = 30_000
@@ -57,7 +60,9 @@ const TEXT_MAX = 300
 
 export class HangWatch {
   readonly #clock: Pick<Clock, 'monotonic' | 'wall'>
-  /** How long the longest call took that went well, by function; only of those that were ever slow. */
+  /**
+   * How long the longest call took that went well, by function; only of those that were ever slow.
+   */
   readonly #longestMs = new Map<string, number>()
   readonly #counts = new WeakMap<CountedFunction, Count>()
   readonly #hangs = new Map<CountedFunction, Hang>()

@@ -1,8 +1,9 @@
 /**
  * Connections that do not read what is sent to them: much has been waiting for them for a while.
  *
- * A large message is much too, for a moment; so it takes several looks in a row. The transport cuts such a connection off when its limit is
- * reached, which may never happen to one that is merely slow.
+ * A large message is much too, for a moment; so it takes several looks in a row. The transport cuts
+ * such a connection off when its limit is reached, which may never happen to one that is merely
+ * slow.
  */
 import type { Env } from '../../../base/index.ts'
 import type { SlowConsumerFacts } from '../facts/node-facts.ts'
