@@ -6,7 +6,7 @@ import { afterAll, expect, it } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import type { Problem } from '../../src/wire/index.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { RELEASES, unpackRelease } from './releases.ts'
+import { RELEASES, buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 100_000, interval: 250 }
 const running: Actor[] = []
@@ -37,7 +37,7 @@ async function acknowledge(at: Actor, path: string, body: object): Promise<void>
 it('an acknowledgement of one release counts at nodes of the other', async () => {
   const [first = 0, second = 0] = await freePorts(2)
   const nobody = (port: number) => `ws://127.0.0.1:${port}`
-  const release = unpackRelease(RELEASES.at(-1) ?? '')
+  const release = buildRelease(RELEASES.at(-1) ?? '')
   const older = await start(await startActor(release.module('index.js')), 'older', [nobody(first)])
   const newer = await start(await startActorHere(), 'newer', [older.url, nobody(second)])
   for (const port of [first, second])

@@ -6,7 +6,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { startMonitored } from '../support/monitored-node.ts'
 import { startActor } from './actor.ts'
-import { RELEASES, unpackRelease } from './releases.ts'
+import { RELEASES, buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 100 }
 const TOKEN = 'operators-only'
@@ -22,7 +22,7 @@ it.for(RELEASES)('a node of %s works or says why not', async (version) => {
   const shared: SettingsInput = { clusterId: 'emea', enableDefaultQueue: true, gossipInterval: 0.3 }
   const oak = await startMonitored({ ...shared, ...managed, name: 'oak' })
   stops.push(oak.stop)
-  const elm = await startActor(unpackRelease(version).module('index.js'))
+  const elm = await startActor(buildRelease(version).module('index.js'))
   stops.push(() => elm.end())
   await elm.start({
     ...shared,

@@ -9,7 +9,7 @@ import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { endLeftovers, mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { RELEASES, type Release, unpackRelease } from './releases.ts'
+import { RELEASES, type Release, buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 200_000, interval: 50 }
 const COMMANDS = fileURLToPath(new URL('./commands.ts', import.meta.url))
@@ -24,7 +24,7 @@ interface Cluster {
 
 const CLUSTERS = RELEASES.map((version): Cluster => {
   const id = `v${version.replaceAll('.', '-')}`
-  return { id, release: unpackRelease(version), older: `${id}-old`, newer: `${id}-new` }
+  return { id, release: buildRelease(version), older: `${id}-old`, newer: `${id}-new` }
 })
 const [FIRST, ...OTHERS] = CLUSTERS as [Cluster, ...Cluster[]]
 const NAMES = CLUSTERS.flatMap(({ newer, older }) => [newer, older])

@@ -10,13 +10,13 @@ import { root } from '../../scripts/bootstrap.mjs'
 import type { Finished } from '../support/command-thread.ts'
 import { mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { RELEASES, type Release, unpackRelease } from './releases.ts'
+import { RELEASES, type Release, buildRelease } from './releases.ts'
 
 const COMPLETION = ['completion', 'bash']
 const ENTRIES = ['index', 'client/index', 'client-node', 'testing', 'transport', 'ledger']
 
 describe.for(RELEASES)('what %s offered is still there', (version) => {
-  const release = unpackRelease(version)
+  const release = buildRelease(version)
 
   const declarations = (entry: string) => path.join(release.folder, 'dist', `${entry}.d.ts`)
 

@@ -1,7 +1,7 @@
-/** The releases that this one works with, as `npm pack` made them: the tarballs of this folder. */
+/** The earlier releases that this one works with. Each is built from its commit in git history. */
 import { execFileSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
 import {
+  cpSync,
   existsSync,
   globSync,
   mkdirSync,
@@ -9,37 +9,41 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  symlinkSync,
+  writeFileSync,
 } from 'node:fs'
+import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
-import semver from 'semver'
 import { root } from '../../scripts/bootstrap.mjs'
 
-/** Versions, the oldest first. */
-export const RELEASES: readonly string[] = globSync('mpreg-*.tgz', { cwd: import.meta.dirname })
-  .map((file) => file.slice('mpreg-'.length, -'.tgz'.length))
-  .sort(semver.compare)
+const COMMITS: Readonly<Record<string, string>> = {
+  '0.1.0': '988a5b63e6556c7444930d3721629e5631ba14ae',
+  '0.2.0': 'f74a0643d4d24466c5aa3ce83a7865d624600f4b',
+  '0.3.0': '963e9f59fe6ef3c6f39ec2c62a96a19fc33ae405',
+}
+
+/** The versions, oldest first. */
+export const RELEASES: readonly string[] = Object.keys(COMMITS)
 export const LAST_RELEASE = RELEASES.at(-1) ?? ''
 
 export interface Release {
   readonly version: string
-  /** Where the package lies, as in a project that has installed it. */
+  /** The folder of the package, laid out as in a project that has installed it. */
   readonly folder: string
-  /** URL of a module of its `dist`. */
+  /** Returns the URL of a module in the package's `dist`. */
   module(name: string): string
 }
 
 /**
- * Unpacks it below the dependencies of this checkout, so that no network is needed. It stays there
- * for the next run: the compile cache knows modules by their place, and without it each process of
- * the old release takes half a second longer to start.
+ * Returns the package of a release, and builds it on first use. It lies below the dependencies of
+ * this checkout, so it needs no network and is kept for the next run.
  */
-export function unpackRelease(version: string): Release {
-  const file = path.join(import.meta.dirname, `mpreg-${version}.tgz`)
-  const digest = createHash('sha256').update(readFileSync(file)).digest('hex').slice(0, 12)
-  const cache = path.join(root, 'node_modules', '.cache')
-  const folder = path.join(cache, `release-${digest}`)
-  if (!existsSync(folder)) unpack(file, folder, cache)
+export function buildRelease(version: string): Release {
+  const commit = COMMITS[version]
+  if (commit === undefined) throw new Error(`there is no release ${version}`)
+  const folder = path.join(root, 'node_modules', '.cache', `release-${commit.slice(0, 12)}`)
+  if (!existsSync(folder)) build(version, commit, folder)
   return {
     version,
     folder,
@@ -47,15 +51,55 @@ export function unpackRelease(version: string): Release {
   }
 }
 
-/** Other tests see all of it or nothing. */
-function unpack(tarball: string, folder: string, cache: string): void {
-  mkdirSync(cache, { recursive: true })
+/** The build runs in a temporary folder, because Node.js strips no types below `node_modules`. */
+function build(version: string, commit: string, folder: string): void {
+  const checkout = mkdtempSync(path.join(tmpdir(), 'mpreg-release-'))
+  try {
+    checkOut(commit, checkout)
+    symlinkSync(path.join(root, 'node_modules'), path.join(checkout, 'node_modules'), 'junction')
+    const { files } = setVersion(checkout, version)
+    // The tests' preload would redirect the imports of the old build scripts.
+    const env = { ...process.env, NODE_OPTIONS: '', NODE_ENV: 'production' }
+    execFileSync(process.execPath, ['scripts/build.ts'], { cwd: checkout, env })
+    publish(checkout, ['package.json', ...files], folder)
+  } finally {
+    rmSync(checkout, { recursive: true, force: true })
+  }
+}
+
+/** Uses an index of its own, so the index and the work tree of the repository stay untouched. */
+function checkOut(commit: string, into: string): void {
+  const env = { ...process.env, GIT_INDEX_FILE: path.join(into, '.index') }
+  try {
+    execFileSync('git', ['read-tree', commit], { cwd: root, env, stdio: 'pipe' })
+  } catch (cause) {
+    const advice = 'In a shallow clone, run: git fetch --unshallow'
+    throw new Error(`cannot read the release commit ${commit} from git. ${advice}`, { cause })
+  }
+  execFileSync('git', ['checkout-index', '--all', `--prefix=${into}/`], { cwd: root, env })
+}
+
+/** A release's commit may still carry its development version. Returns the manifest. */
+function setVersion(checkout: string, version: string): { readonly files: readonly string[] } {
+  const manifest = JSON.parse(readFileSync(path.join(checkout, 'package.json'), 'utf8'))
+  writeFileSync(path.join(checkout, 'package.json'), JSON.stringify({ ...manifest, version }))
+  for (const name of globSync('src/node/**/software-version.ts', { cwd: checkout })) {
+    const file = path.join(checkout, name)
+    writeFileSync(file, readFileSync(file, 'utf8').replace(`'${manifest.version}'`, `'${version}'`))
+  }
+  return manifest
+}
+
+/** Renaming makes the whole package appear at once to tests that run in parallel. */
+function publish(checkout: string, names: readonly string[], folder: string): void {
+  mkdirSync(path.dirname(folder), { recursive: true })
   const unfinished = mkdtempSync(`${folder}-`)
-  execFileSync('tar', ['-xzf', tarball, '-C', unfinished, '--strip-components=1'])
+  for (const name of names)
+    cpSync(path.join(checkout, name), path.join(unfinished, name), { recursive: true })
   try {
     renameSync(unfinished, folder)
   } catch (error) {
-    // Another test was faster.
+    // Another process has built the same release meanwhile.
     rmSync(unfinished, { recursive: true })
     if (!existsSync(folder)) throw error
   }

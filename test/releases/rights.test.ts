@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
 import { type Actor, startActor } from './actor.ts'
-import { LAST_RELEASE, unpackRelease } from './releases.ts'
+import { LAST_RELEASE, buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
 const shared = {
@@ -64,7 +64,7 @@ async function clientOf(url: string, authToken: string): Promise<Client> {
 beforeAll(async () => {
   const emea = { clusterId: 'emea', tokenRights }
   const door = await start({ ...emea, name: 'door', federationConfig: admitted('apac') })
-  old = await startActor(unpackRelease(LAST_RELEASE).module('index.js'))
+  old = await startActor(buildRelease(LAST_RELEASE).module('index.js'))
   await old.start({
     ...shared,
     clusterId: 'emea',

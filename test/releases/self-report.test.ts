@@ -10,7 +10,7 @@ import {
   type SelfReport,
   type SyncMessage,
 } from '../../src/wire/index.ts'
-import { unpackRelease } from './releases.ts'
+import { buildRelease } from './releases.ts'
 
 const vitals = packVitals({
   ...{
@@ -44,7 +44,7 @@ describe('release 0.1.0', () => {
     { kind: 'state', owners: stamps.map((stamp) => ({ ...stamp, ...record })) },
   ])('reads a beat in $kind, and skips the report', async (message) => {
     const { decodeSync } = (await import(
-      unpackRelease('0.1.0').module('wire/index.js')
+      buildRelease('0.1.0').module('wire/index.js')
     )) as typeof import('../../src/wire/index.ts')
     const withoutReports = JSON.parse(
       JSON.stringify(message, (name, value) => (name === 'report' ? undefined : value)),

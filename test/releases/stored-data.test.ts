@@ -11,10 +11,10 @@ import type { SettingsInput } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { type Actor, startActor } from './actor.ts'
-import { LAST_RELEASE, unpackRelease } from './releases.ts'
+import { LAST_RELEASE, buildRelease } from './releases.ts'
 import { PRESENT } from './rolling-upgrade.ts'
 
-const LAST = unpackRelease(LAST_RELEASE).module('index.js')
+const LAST = buildRelease(LAST_RELEASE).module('index.js')
 const ends: (() => unknown)[] = []
 
 afterEach(async () => {

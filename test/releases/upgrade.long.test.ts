@@ -9,7 +9,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
-import { LAST_RELEASE, unpackRelease } from './releases.ts'
+import { LAST_RELEASE, buildRelease } from './releases.ts'
 import { type Name, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
 const NAMES: readonly Name[] = ['oak', 'elm', 'ash']
@@ -26,7 +26,7 @@ async function upgradeTwice(storageOf: (name: Name) => SettingsInput['persistenc
     drainSeconds: 30,
     persistenceConfig: storageOf(name),
   })
-  const last = unpackRelease(LAST_RELEASE).module('index.js')
+  const last = buildRelease(LAST_RELEASE).module('index.js')
   const trio = await startTrio(() => last)
   ends.push(() => trio.end())
   const load = await startLoad(trio.urls)

@@ -3,14 +3,14 @@
  * node of each earlier release is replaced; upgrade.long.test.ts replaces all, with queues too.
  */
 import { expect, it, vi } from 'vitest'
-import { RELEASES, unpackRelease } from './releases.ts'
+import { RELEASES, buildRelease } from './releases.ts'
 import { NAMES, type Name, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
 const releases = RELEASES.slice(-NAMES.length)
 
 it(`no call fails while nodes of ${releases.join(' and ')} are replaced`, async () => {
-  const entries = releases.map((version) => unpackRelease(version).module('index.js'))
+  const entries = releases.map((version) => buildRelease(version).module('index.js'))
   const trio = await startTrio((name) => entries[NAMES.indexOf(name)] ?? PRESENT)
   try {
     const load = await startLoad(trio.urls)
