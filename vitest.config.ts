@@ -8,22 +8,11 @@ import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
 
 const long = '**/*.long.test.ts'
-/**
- * They measure their process, or do to it what others must not see: each has one to itself. Some
- * take so long that they have to begin early.
- */
-const alone = [
-  'input-limits/**',
-  'browser/**',
-  'cli/monitor-log',
-  'dashboard/browser',
-  'fabric/processes',
-  'interop/fuzz',
-  'monitoring/moved-numbers',
-  'node/{growth,process-probe}',
-  'doctor/faults',
-  'storage/full-disk-journal',
-].map(testFiles)
+const system = 'test/**/*.system.test.ts'
+/** These files measure or change their process, so each gets a process of its own. */
+const alone = ['interop/fuzz', 'node/{growth,process-probe}', 'storage/full-disk-journal'].map(
+  testFiles,
+)
 
 /**
  * They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that
@@ -40,20 +29,17 @@ const simulated = [
   'simulator/**',
 ].map(testFiles)
 
-/**
- * They take long, mostly to wait. They begin early, while the checks and the tests in virtual time
- * keep the cores busy.
- */
+/** These files mostly wait. They start early, while other tests can keep the cores busy. */
 const early = [
-  'autodiscovery/sources',
-  'cli/{doctor,mpreg}',
-  'debug/fabrics',
-  'fabric/{socket-fabric,tracing}',
-  'tooling/packed',
-  'monitoring/{acknowledge,alerts-node,drain,node-actions,real-node-checks,silences}',
-  'node/{postgres,system-pages}',
-  'queue/{features,one-name-kills}',
-  'releases/**',
+  'autodiscovery/sources.system',
+  'dashboard/browser.system',
+  'monitoring/{moved-numbers,silences}.system',
+  'multiprocess/lifecycle.system',
+  'custom-systems/shared-counter',
+  'fabric/socket-fabric',
+  'monitoring/{node-actions,queue-numbers}',
+  'node/system-pages',
+  'queue/features',
 ].map(testFiles)
 
 /** Keeps Vitest's order of projects, and within each moves the early files to the front. */
@@ -73,6 +59,8 @@ function testFiles(name: string): string {
 /** Vitest reads this once, so that a bundle would not follow the changes it watches for. */
 const isSingleRun = process.argv.includes('run')
 const isShuffled = process.argv.some((word) => word.startsWith('--sequence.shuffle'))
+/** The bundle would not contain the fault that `npm run test:mutation` has planted. */
+const hasMutant = process.env.MPREG_TEST_MUTANT !== undefined
 const bundle = sourcesFolder()
 
 /**
@@ -87,7 +75,7 @@ const env = {
   GOMEMLIMIT: '2GiB',
   NODE_OPTIONS:
     `${process.env.NODE_OPTIONS ?? ''} --import=${pathToFileURL(path.join(root, 'scripts', 'load-sources.mjs')).href}`.trim(),
-  ...(isSingleRun && existsSync(bundle) && { SOURCES_BUNDLE: bundle }),
+  ...(isSingleRun && existsSync(bundle) && !hasMutant && { SOURCES_BUNDLE: bundle }),
 }
 
 export default defineConfig({
@@ -131,13 +119,13 @@ export default defineConfig({
         test: {
           name: 'shared',
           include: ['test/**/*.test.ts'],
-          exclude: [long, ...alone, ...simulated],
+          exclude: [long, system, ...alone, ...simulated],
           isolate: false,
         },
       },
       {
         extends: true,
-        test: { name: 'simulated', include: simulated, exclude: [long], isolate: false },
+        test: { name: 'simulated', include: simulated, exclude: [long, system], isolate: false },
       },
       {
         extends: true,
@@ -150,6 +138,7 @@ export default defineConfig({
           isolate: false,
         },
       },
+      { extends: true, test: { name: 'system', include: [system], isolate: true } },
     ],
   },
 })

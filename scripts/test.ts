@@ -1,16 +1,14 @@
 /**
- * `npm test`: everything that must hold before a change is done. All of it runs even when an early
- * part fails.
+ * Runs the project's checks and tests. Every part runs even when an earlier one fails.
  *
- *   npm test                  the static checks, and beside them all tests but the long ones
- *   npm test -- PATTERN …
- *       only the tests whose path matches (further options go to vitest as they are)
- *   npm run check
- *       what a change breaks first: types, lint, import rules, and the tests beside the code
- *   npm run test:long         only the long ones
+ *   npm test                  the static checks, and the tests that need only Node.js
+ *   npm test -- PATTERN …     only the tests whose path matches; other options go to Vitest
+ *   npm run check             types, lint, import rules and the tests beside the code
+ *   npm run test:system       the tests that need servers, a browser or many processes
+ *   npm run test:long         seed sweeps and soak runs
  *
- * The last line reads `N passed, N failed`. It counts tests, and each failed check as one failure
- * more, so that a red run never ends with "0 failed".
+ * The last line reads `N passed, N failed, N skipped`. A failed check counts as one failed test, so
+ * that a red run never ends with "0 failed".
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -18,6 +16,7 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os'
 import path from 'node:path'
 import { compileCache, root } from './bootstrap.mjs'
 import { bundleSources } from './bundle-sources.ts'
+import { killProcessGroup } from './process-group.ts'
 import type { Totals } from './totals-reporter.ts'
 
 interface Check {
@@ -41,6 +40,12 @@ interface RunOptions {
   readonly variables?: NodeJS.ProcessEnv
   readonly isLowPriority?: boolean
 }
+
+const SUITES = ['quick', 'system', 'long'] as const
+type Suite = (typeof SUITES)[number]
+/** Each system test starts processes of its own, so fewer of them run at once. */
+const SYSTEM_WORKERS = Math.min(availableParallelism(), 4) + 1
+const CONFIG = 'vitest.config.ts'
 
 const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
 
@@ -90,25 +95,33 @@ const running = new Set<ChildProcess>()
 
 async function main(args: string[]): Promise<void> {
   stopChildrenOnSignal()
-  const long = args[0] === '--long'
-  const quick = args[0] === '--quick'
-  const selection = long ? args.slice(1) : quick ? ['--project=unit', ...args.slice(1)] : args
-  const wanted = checks.filter(
-    ({ late = false, script }) => existsSync(script[0] ?? '') && !(quick && late),
-  )
-  // At low priority, so that they use the time in which tests wait.
-  const outcomes = startChecks(quick || args.length === 0 ? wanted : [])
-  heading(long ? 'long tests' : 'tests')
-  if (args.length === 0) await prepareSources()
-  const config = long ? 'vitest.long.config.ts' : 'vitest.config.ts'
-  const tests = await (args.length === 0 ? runAllTests(config) : runVitest(config, selection))
+  const suite = SUITES.find((name) => args[0] === `--${name}`)
+  const selection = suite === undefined ? args : args.slice(1)
+  const isEverything = suite === undefined && selection.length === 0
+  const wanted = checks.filter(({ late }) => isEverything || (suite === 'quick' && !late))
+  // The checks run at low priority, so that they use the time in which tests wait.
+  const outcomes = startChecks(wanted.filter(({ script }) => existsSync(script[0] ?? '')))
+  heading(suite === undefined ? 'tests' : `${suite} tests`)
+  if (isEverything || suite === 'system') await prepareSources()
+  const tests = await (isEverything ? runDefaultTests() : runSuite(suite, selection))
   const failedChecks = await reportChecks(outcomes)
 
   console.log()
   if (failedChecks.length > 0) console.log(`Failed checks: ${failedChecks.join(', ')}`)
   const failed = tests.failed + failedChecks.length
-  console.log(`${tests.passed} passed, ${failed} failed`)
+  console.log(`${tests.passed} passed, ${failed} failed, ${tests.skipped} skipped`)
   process.exitCode = failed > 0 ? 1 : 0
+}
+
+/** Without a suite, the selection may name tests of `npm test` and system tests alike. */
+function runSuite(suite: Suite | undefined, selection: readonly string[]): Promise<Totals> {
+  if (suite === 'long') return runVitest('vitest.long.config.ts', selection)
+  const projects = {
+    quick: ['--project=unit'],
+    system: ['--project=system', `--maxWorkers=${SYSTEM_WORKERS}`],
+    any: [],
+  }
+  return runVitest(CONFIG, [...projects[suite ?? 'any'], ...selection])
 }
 
 /**
@@ -169,19 +182,23 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
  * in virtual time only compute: each further worker would load and optimise the same code again.
  * They run beside the others, and fill the time in which those wait.
  */
-async function runAllTests(config: string): Promise<Totals> {
+async function runDefaultTests(): Promise<Totals> {
   const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
   const [waiting, computing] = await Promise.all([
-    runVitest(config, ['--project=alone', '--project=shared']),
+    runVitest(CONFIG, ['--project=alone', '--project=shared']),
     runVitest(
-      config,
+      CONFIG,
       ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`],
       'collect',
     ),
   ])
   heading('tests in virtual time')
   console.log(computing.output.trimEnd())
-  return { passed: waiting.passed + computing.passed, failed: waiting.failed + computing.failed }
+  return {
+    passed: waiting.passed + computing.passed,
+    failed: waiting.failed + computing.failed,
+    skipped: waiting.skipped + computing.skipped,
+  }
 }
 
 /** A failure that left no totals behind, such as a broken configuration, still counts as one. */
@@ -204,8 +221,8 @@ async function runVitest(
     const { ok, output } = await runNode(args, { mode, variables: { MPREG_TEST_TOTALS: report } })
     const totals: Totals = existsSync(report)
       ? JSON.parse(readFileSync(report, 'utf8'))
-      : { passed: 0, failed: 0 }
-    return { passed: totals.passed, failed: Math.max(ok ? 0 : 1, totals.failed), output }
+      : { passed: 0, failed: 0, skipped: 0 }
+    return { ...totals, failed: Math.max(ok ? 0 : 1, totals.failed), output }
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -270,14 +287,7 @@ function lowerPriority(pid: number): void {
 function stopChildrenOnSignal(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
-      for (const { pid } of running) {
-        if (pid === undefined) continue
-        try {
-          process.kill(process.platform === 'win32' ? pid : -pid, signal)
-        } catch {
-          // It has just ended by itself.
-        }
-      }
+      for (const child of running) killProcessGroup(child, signal)
       process.kill(process.pid, signal)
     })
   }

@@ -8,16 +8,18 @@ import type { Reporter, TestModule } from 'vitest/node'
 export interface Totals {
   passed: number
   failed: number
+  skipped: number
 }
 
 export default class TotalsReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[]): void {
-    const totals: Totals = { passed: 0, failed: errors.length }
+    const totals: Totals = { passed: 0, failed: errors.length, skipped: 0 }
     for (const module of modules) {
       for (const test of module.children.allTests()) {
         const { state } = test.result()
         if (state === 'passed') totals.passed++
         if (state === 'failed') totals.failed++
+        if (state === 'skipped') totals.skipped++
       }
       // A file that does not load, or a hook that throws, has no failing test to show for it.
       totals.failed += module.errors().length

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
+import { lacksProgram } from '../../test/support/installed-programs.ts'
 import {
   FileError,
   type FileErrorCode,
@@ -70,7 +71,7 @@ describe('a text file', () => {
     await expectRefusal(file, 'file_unreadable', 'has 68157440 bytes')
   })
 
-  it('can not be a pipe when it is read again', async () => {
+  it.skipIf(lacksProgram('mkfifo'))('can not be a pipe when it is read again', async () => {
     const pipe = join(folder, 'pipe')
     execFileSync('mkfifo', [pipe])
     await expectRefusal(pipe, 'file_unreadable', 'is a pipe', { isReadAgain: true })

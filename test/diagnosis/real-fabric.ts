@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createPortAllocator } from '../../src/transport/index.ts'
-import { unpackRelease } from '../releases/releases.ts'
+import { buildRelease } from '../releases/releases.ts'
 import { createDividedNetwork } from './divided-network.ts'
 
 export interface NodePlan {
@@ -148,7 +148,7 @@ export async function createRealFabric(
     const program =
       release === undefined
         ? ['--import', SOURCES, REAL_NODE, file, ...functions]
-        : [join(unpackRelease(release).folder, 'bin', 'mpreg'), 'server', 'start-config', file]
+        : [join(buildRelease(release).folder, 'bin', 'mpreg'), 'server', 'start-config', file]
     const words = [...flags, ...(clockSeconds === 0 ? [] : ['--import', clock]), ...program]
     const onDisk =
       diskMegabytes === undefined

@@ -73,24 +73,28 @@ describe('the DNS gateway', () => {
     expect(codeOf(await ask({ name: 'two.ops.mpreg', class: 'CH' }))).toBe(5)
   })
 
-  it('answers from the address that was asked, also where it comes later (RFC 2181, 4.1)', async () => {
-    const answer = encode({ type: 'response', id: 1 })
-    const addresses = ['127.0.0.1', '127.0.0.2']
-    const datagrams = await Datagrams.open(0, {
-      host: '0.0.0.0',
-      addresses: () => addresses,
-      reply: () => answer,
-    })
-    try {
-      for (const address of addresses)
-        expect(await sentRaw({ port: datagrams.port, address })).toEqual(answer)
-      addresses.splice(0, 1, '127.0.0.3')
-      await datagrams.refresh()
-      expect(await sentRaw({ port: datagrams.port, address: '127.0.0.3' })).toEqual(answer)
-    } finally {
-      await datagrams.close()
-    }
-  })
+  // Only Linux routes all of 127.0.0.0/8 to the loopback interface.
+  it.runIf(process.platform === 'linux')(
+    'answers from the address that was asked, also where it comes later (RFC 2181, 4.1)',
+    async () => {
+      const answer = encode({ type: 'response', id: 1 })
+      const addresses = ['127.0.0.1', '127.0.0.2']
+      const datagrams = await Datagrams.open(0, {
+        host: '0.0.0.0',
+        addresses: () => addresses,
+        reply: () => answer,
+      })
+      try {
+        for (const address of addresses)
+          expect(await sentRaw({ port: datagrams.port, address })).toEqual(answer)
+        addresses.splice(0, 1, '127.0.0.3')
+        await datagrams.refresh()
+        expect(await sentRaw({ port: datagrams.port, address: '127.0.0.3' })).toEqual(answer)
+      } finally {
+        await datagrams.close()
+      }
+    },
+  )
 
   it('begins without an address that the machine can not use yet', async () => {
     // On the loopback interface, which has no such address.

@@ -16,6 +16,7 @@ import {
   webhookChannel,
 } from '../../src/telemetry/alerts/index.ts'
 import type { Alert } from '../../src/wire/index.ts'
+import { lacksProgram } from '../support/installed-programs.ts'
 import { mintCertificate } from '../transport/mint-certificate.ts'
 import { httpSink } from './http-sink.ts'
 import { smtpSink } from './smtp-sink.ts'
@@ -330,7 +331,7 @@ describe('a console nobody reads any more', () => {
 })
 
 describe('the file channel', () => {
-  it('appends one line of JSON for each notification', async () => {
+  it.skipIf(lacksProgram('mkfifo'))('appends one line of JSON for each notification', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'mpreg-alerts-'))
     try {
       const path = join(folder, 'alerts.jsonl')

@@ -305,7 +305,7 @@ export const NOT_ALWAYS_THERE: readonly string[] = [
  */
 export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   'a cluster in trouble': {
-    file: 'test/fabric/recovery.test.ts',
+    file: 'test/fabric/recovery.system.test.ts',
     text: 'mpreg_recovery_steps_total',
   },
   'a followed request': {
@@ -323,7 +323,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   'a key is set': { file: 'test/raft/coordination.test.ts', text: 'mpreg_coordination_keys' },
   'hubs are used': { file: 'test/fabric/hub-processes.long.test.ts', text: 'mpreg_hub_links' },
   'the node runs with --processes': {
-    file: 'test/multiprocess/machine.long.test.ts',
+    file: 'test/multiprocess/lifecycle.system.test.ts',
     text: 'mpreg_machine_restarts_total',
   },
   jobs: { file: 'test/monitoring/job-numbers.test.ts', text: 'mpreg_queue_jobs_blocked: 1' },
@@ -349,7 +349,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
     text: 'mpreg_services_registered',
   },
   'a source lists nodes': {
-    file: 'test/autodiscovery/nodes.test.ts',
+    file: 'test/autodiscovery/nodes.system.test.ts',
     text: 'mpreg_discovery_source_nodes',
   },
   'a source does not answer': {

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import {
   chownSync,
   existsSync,
+  globSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -13,7 +13,8 @@ import {
 } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join, sep } from 'node:path'
+import { findProgram } from '../support/installed-programs.ts'
 import type { Minted } from '../transport/mint-certificate.ts'
 
 export interface PostgresServer {
@@ -24,15 +25,14 @@ export interface PostgresServer {
   dispose(): Promise<void>
 }
 
-/** Where Debian has it. */
-const VERSIONS = '/usr/lib/postgresql'
-
-const [latest] = existsSync(VERSIONS)
-  ? readdirSync(VERSIONS).sort((a, b) => Number(b) - Number(a))
-  : []
+/** The folder of the newest server. Debian keeps it off the `PATH`; other systems do not. */
+const programs = globSync('/usr/lib/postgresql/*/bin/initdb')
+  .sort((a, b) => b.localeCompare(a, 'en', { numeric: true }))
+  .concat(findProgram('initdb') ?? [])
+  .map((file) => dirname(file))[0]
 
 /** Where it is not installed, tests that need it are skipped; never in CI, which installs it. */
-export const isPostgresNeeded = latest !== undefined || process.env.CI !== undefined
+export const isPostgresNeeded = programs !== undefined || process.env.CI !== undefined
 if (!isPostgresNeeded)
   console.warn('Tests with PostgreSQL are skipped: install the package postgresql')
 
@@ -50,9 +50,8 @@ export async function createPostgresServer({
   fsync = false,
   rules = [],
 }: PostgresServerOptions = {}): Promise<PostgresServer> {
-  if (latest === undefined)
-    throw new Error(`no PostgreSQL in ${VERSIONS}: install the package postgresql`)
-  const programs = join(VERSIONS, latest, 'bin')
+  if (programs === undefined)
+    throw new Error('PostgreSQL was not found: install it, or put its initdb on the PATH')
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-postgres-'))
   const user: { readonly uid?: number; readonly gid?: number } =
     process.geteuid?.() === 0 ? ordinaryUser() : {}
@@ -127,7 +126,7 @@ export async function createPostgresServer({
  */
 const EMPTY_DATA = join(
   import.meta.dirname,
-  `../../node_modules/.cache/postgres-${latest}-${process.geteuid?.()}`,
+  `../../node_modules/.cache/postgres-${programs?.replaceAll(sep, '-')}-${process.geteuid?.()}`,
 )
 
 function copyEmptyData(initdb: string, data: string, user: object): void {

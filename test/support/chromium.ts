@@ -1,15 +1,16 @@
 /** The browser of this machine, for tests of what runs in pages. */
 import { existsSync } from 'node:fs'
 import { type Browser, chromium } from 'playwright-core'
+import { findProgram } from './installed-programs.ts'
 
 const executablePath = [
   process.env.CHROMIUM,
   // The same engine without windows, tabs and toolbars, which cost processor time also where nobody
   // sees them.
-  '/usr/bin/chromium-headless-shell',
-  '/usr/bin/chromium',
-  '/usr/bin/chromium-browser',
-  '/usr/bin/google-chrome',
+  findProgram('chromium-headless-shell'),
+  ...['chromium', 'chromium-browser', 'google-chrome'].map(findProgram),
+  '/Applications/Chromium.app/Contents/MacOS/Chromium',
+  '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
 ].find((candidate) => candidate !== undefined && existsSync(candidate))
 
 /**

@@ -68,6 +68,11 @@ export function startCommand(
       for (const watcher of watchers) watcher()
     })
   }
+  // A command that cannot start also emits 'close', which then reports this reason.
+  child.on('error', (error) => {
+    running.delete(child)
+    out.stderr += error.message
+  })
   const finished = new Promise<Finished>((resolve) =>
     child.on('close', (code) => resolve({ code, ...out })),
   )

@@ -1,6 +1,6 @@
 /**
  * Finds, with the compiler, each option of nodes, clients and test fabrics that refuses
- * `undefined`. strict-options.long.test.ts compiles this as a user would.
+ * `undefined`. strict-options.system.test.ts compiles this as a user would.
  */
 import type * as main from '../../src/index.ts'
 import type * as testing from '../../src/testing.ts'

@@ -20,6 +20,7 @@ import {
   type PortAllocator,
   type PortCategory,
 } from '../../src/transport/index.ts'
+import { lacksProgram } from '../support/installed-programs.ts'
 
 const program = new URL('./port-allocator-child.ts', import.meta.url)
 
@@ -228,16 +229,19 @@ describe('port allocator where locks are in the way', () => {
     expect(allocator.snapshot().allocated_ports).toEqual(ports)
   })
 
-  it('waits for no pipe and reads no long file in the place of a lock', async () => {
-    const ports = open()
-    const port = await ports.allocate('servers')
-    ports.release(port)
-    writeFileSync(lockPath(port), `gw3:${process.pid}:1\n`.padEnd(1_000_000))
-    expect(await ports.allocate('servers', port)).not.toBe(port)
-    rmSync(lockPath(port))
-    execFileSync('mkfifo', [lockPath(port)])
-    expect(await ports.allocate('servers', port)).not.toBe(port)
-  })
+  it.skipIf(lacksProgram('mkfifo'))(
+    'waits for no pipe and reads no long file in the place of a lock',
+    async () => {
+      const ports = open()
+      const port = await ports.allocate('servers')
+      ports.release(port)
+      writeFileSync(lockPath(port), `gw3:${process.pid}:1\n`.padEnd(1_000_000))
+      expect(await ports.allocate('servers', port)).not.toBe(port)
+      rmSync(lockPath(port))
+      execFileSync('mkfifo', [lockPath(port)])
+      expect(await ports.allocate('servers', port)).not.toBe(port)
+    },
+  )
 })
 
 /**

@@ -1,5 +1,5 @@
 /**
- * The management API below a path of a web server. dashboard.long.test.ts opens its page in a
+ * The management API below a path of a web server. dashboard.system.test.ts opens its page in a
  * browser.
  */
 import { describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 /**
- * `mpreg/nestjs`, with its decorators applied as functions. nestjs.long.test.ts compiles a program
+ * `mpreg/nestjs`, with its decorators applied as functions. guide.system.test.ts compiles a program
  * that has them as syntax.
  */
 import { Injectable, Module, type ModuleMetadata, Scope } from '@nestjs/common'

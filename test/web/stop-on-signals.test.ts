@@ -1,6 +1,6 @@
 /**
- * `stopOnSignals` in a real process. stop-on-signals.long.test.ts has the cases in which something
- * goes wrong.
+ * `stopOnSignals` in a real process. stop-on-signals.system.test.ts has the cases in which
+ * something goes wrong.
  */
 import { describe, expect, it } from 'vitest'
 import { STEPS_IN_ORDER, stopDuringWork } from './stopping-program.ts'

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
 import { type Actor, startActor } from './actor.ts'
-import { LAST_RELEASE, buildRelease } from './releases.ts'
+import { buildRelease, LAST_RELEASE } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
 const shared = {

@@ -9,7 +9,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
-import { LAST_RELEASE, buildRelease } from './releases.ts'
+import { buildRelease, LAST_RELEASE } from './releases.ts'
 import { type Name, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
 const NAMES: readonly Name[] = ['oak', 'elm', 'ash']

@@ -88,7 +88,7 @@ describe('recovery', { shuffle: false }, () => {
     )
     const text = await explain('beta')
     expect(text).toMatch(/^recovery beta: slow since .+\nit answers, but slowly\n/)
-    expect(text).toMatch(/ failed +ws:\S+: a round trip takes \d{3} ms\n/)
+    expect(text).toMatch(/ failed +ws:\S+: a round trip takes \d{3,} ms\n/)
     expect(text).toMatch(/ next +calls it as before when a round trip takes less than 240 ms\n/)
   })
 

@@ -9,7 +9,7 @@ import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { endLeftovers, mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { RELEASES, type Release, buildRelease } from './releases.ts'
+import { buildRelease, RELEASES, type Release } from './releases.ts'
 
 const PATIENCE = { timeout: 200_000, interval: 50 }
 const COMMANDS = fileURLToPath(new URL('./commands.ts', import.meta.url))

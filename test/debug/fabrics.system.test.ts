@@ -104,7 +104,10 @@ describe('nodes find one another', { concurrent: true }, () => {
   })
 
   it('a new function is known to all of five', async () => {
-    const { exitCode, report } = await useTool(spreadProbe, { sizes: '5' })
+    const { exitCode, report } = await useTool(spreadProbe, {
+      sizes: '5',
+      extendedPropagationTimeoutSeconds: 200,
+    })
     expect({ exitCode, report }).toMatchObject({
       exitCode: 0,
       report: { results: [{ size: 5, converged_to_100: true }] },

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import { CommandFailure } from '../output/outcome.ts'
-import { Archive } from './archive.ts'
+import { Archive } from '../../src/cli/debug/archive.ts'
+import { CommandFailure } from '../../src/cli/output/outcome.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'mpreg-archive-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))

@@ -6,7 +6,7 @@ import { afterAll, expect, it } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import type { Problem } from '../../src/wire/index.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { RELEASES, buildRelease } from './releases.ts'
+import { buildRelease, RELEASES } from './releases.ts'
 
 const PATIENCE = { timeout: 100_000, interval: 250 }
 const running: Actor[] = []

@@ -2,6 +2,8 @@
  * The tools that run tests, on the small tests in runs/. Each run is a Vitest of its own:
  * suite.long.test.ts has more of them.
  */
+
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -43,9 +45,14 @@ function manifest(content: unknown): string {
 
 /** A variable for processes of this run only: others may test on the same machine. */
 const mark = (name: string): string => `TEST_MARK=${folder}/${name}`
-/** Processes that have it, whoever started them. */
+/** Linux shows the environment of a process in /proc; BSD and macOS show it with `ps -E`. */
+const environmentOf = (pid: number): string =>
+  process.platform === 'linux'
+    ? readOrNothing(`/proc/${pid}/environ`)
+    : spawnSync('ps', ['-Eww', '-p', String(pid)], { encoding: 'utf8' }).stdout
+/** Returns the processes that have the variable, no matter which process started them. */
 const marked = (name: string) =>
-  processTable().filter(({ pid }) => readOrNothing(`/proc/${pid}/environ`).includes(mark(name)))
+  processTable().filter(({ pid }) => environmentOf(pid).includes(mark(name)))
 
 describe('the evidence harness', { concurrent: true }, () => {
   it('repeats each test in a process of its own, and keeps a log of each run', async () => {

@@ -1,9 +1,10 @@
 /**
  * docs/production.md promises that a cluster is upgraded node by node while it is in use. Here one
- * node of each earlier release is replaced; upgrade.long.test.ts replaces all, with queues too.
+ * node of each earlier release is replaced; upgrade-with-queues.system.test.ts replaces all, with
+ * queues too.
  */
 import { expect, it, vi } from 'vitest'
-import { RELEASES, buildRelease } from './releases.ts'
+import { buildRelease, RELEASES } from './releases.ts'
 import { NAMES, type Name, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }

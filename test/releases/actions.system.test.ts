@@ -6,7 +6,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { startMonitored } from '../support/monitored-node.ts'
 import { startActor } from './actor.ts'
-import { RELEASES, buildRelease } from './releases.ts'
+import { buildRelease, RELEASES } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 100 }
 const TOKEN = 'operators-only'

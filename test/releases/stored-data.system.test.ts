@@ -11,7 +11,7 @@ import type { SettingsInput } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { type Actor, startActor } from './actor.ts'
-import { LAST_RELEASE, buildRelease } from './releases.ts'
+import { buildRelease, LAST_RELEASE } from './releases.ts'
 import { PRESENT } from './rolling-upgrade.ts'
 
 const LAST = buildRelease(LAST_RELEASE).module('index.js')

@@ -10,7 +10,7 @@ import { root } from '../../scripts/bootstrap.mjs'
 import type { Finished } from '../support/command-thread.ts'
 import { mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { RELEASES, type Release, buildRelease } from './releases.ts'
+import { buildRelease, RELEASES, type Release } from './releases.ts'
 
 const COMPLETION = ['completion', 'bash']
 const ENTRIES = ['index', 'client/index', 'client-node', 'testing', 'transport', 'ledger']

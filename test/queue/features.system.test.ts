@@ -1,0 +1,37 @@
+/** Queues in PostgreSQL, served by two nodes, keep the same promises as those of a single node. */
+
+import { afterAll, beforeAll, describe } from 'vitest'
+import type { Node } from '../../src/node/index.ts'
+import {
+  createPostgresServer,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../storage/postgres-server.ts'
+import { queueFeatures } from './features.ts'
+import { jobPromises } from './jobs.ts'
+import { keyFeatures } from './key-features.ts'
+import { startQueueNode } from './start-queue-node.ts'
+import { transactionFeatures } from './transaction-features.ts'
+
+describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
+  let server: PostgresServer
+  let nodes: readonly [Node, Node]
+  beforeAll(async () => {
+    server = await createPostgresServer()
+    await server.start()
+    const persistenceConfig = { mode: 'postgres', postgresUrl: server.url } as const
+    const ada = await startQueueNode('Ada', { persistenceConfig })
+    nodes = [ada, await startQueueNode('Bob', { persistenceConfig, peers: [ada.url] })]
+  })
+  afterAll(async () => {
+    for (const node of nodes) await node.stop()
+    await server.dispose()
+  })
+  queueFeatures(() => nodes)
+  keyFeatures(() => nodes)
+  describe('jobs', () => jobPromises(() => nodes))
+  transactionFeatures(
+    () => nodes,
+    () => server.url,
+  )
+})
