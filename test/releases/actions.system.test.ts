@@ -2,6 +2,8 @@
  * Actions beside a node of an earlier release: it is drained as ever, and anything else is refused
  * with the reason.
  */
+
+import semver from 'semver'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { startMonitored } from '../support/monitored-node.ts'
@@ -44,26 +46,33 @@ it.for(RELEASES)('a node of %s works or says why not', async (version) => {
     })
     return { status: response.status, body: await response.json() }
   }
-  await vi.waitFor(
-    async () =>
-      expect(await act(oak.url, 'queue/mails/pause')).toMatchObject({
-        status: 409,
-        body: { error: { message: expect.stringMatching(/mails is on .*older version/) } },
-      }),
-    PATIENCE,
-  )
   const id = encodeURIComponent(elm.url)
   const known = async () => (await oak.json('/mgmt/v1/nodes')).body.nodes
   await vi.waitFor(async () => expect(await known()).toHaveLength(2), PATIENCE)
-  for (const name of ['reload-settings', 'restart'])
-    expect(await act(oak.url, `node/${id}/${name}`)).toMatchObject({
-      body: { error: { message: expect.stringContaining('older version') } },
+  if (semver.gte(version, '0.3.0')) {
+    await expect
+      .poll(() => act(oak.url, 'queue/mails/pause'), { ...PATIENCE, interval: 2000 })
+      .toMatchObject({ status: 200 })
+    expect(await oak.json(`/mgmt/v1/nodes/${id}/settings`)).toMatchObject({ status: 200 })
+  } else {
+    await vi.waitFor(
+      async () =>
+        expect(await act(oak.url, 'queue/mails/pause')).toMatchObject({
+          status: 409,
+          body: { error: { message: expect.stringMatching(/mails is on .*older version/) } },
+        }),
+      PATIENCE,
+    )
+    for (const name of ['reload-settings', 'restart'])
+      expect(await act(oak.url, `node/${id}/${name}`)).toMatchObject({
+        body: { error: { message: expect.stringContaining('older version') } },
+      })
+    expect(await oak.json(`/mgmt/v1/nodes/${id}/settings`)).toMatchObject({
+      status: 404,
+      body: { error: { message: expect.stringMatching(/^the settings of \S+ are not known/) } },
     })
-  expect(await oak.json(`/mgmt/v1/nodes/${id}/settings`)).toMatchObject({
-    status: 404,
-    body: { error: { message: expect.stringMatching(/^the settings of \S+ are not known/) } },
-  })
-  expect((await oak.json('/mgmt/v1/settings/differences')).body.unknown).toEqual([elm.url])
+    expect((await oak.json('/mgmt/v1/settings/differences')).body.unknown).toEqual([elm.url])
+  }
   const drain = () => act(oak.url, `node/${id}/drain`)
   if (!canDrain) {
     expect(await drain()).toMatchObject({

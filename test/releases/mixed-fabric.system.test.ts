@@ -4,6 +4,7 @@
  * new one, in the others the new node joins the old one.
  */
 import { fileURLToPath } from 'node:url'
+import semver from 'semver'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -26,6 +27,9 @@ const CLUSTERS = RELEASES.map((version): Cluster => {
   const id = `v${version.replaceAll('.', '-')}`
   return { id, release: buildRelease(version), older: `${id}-old`, newer: `${id}-new` }
 })
+/** Presence and the merging of queues came with 0.3.0. */
+const BEFORE_0_3 = CLUSTERS.filter(({ release }) => semver.lt(release.version, '0.3.0'))
+const SINCE_0_3 = CLUSTERS.filter((cluster) => !BEFORE_0_3.includes(cluster))
 const [FIRST, ...OTHERS] = CLUSTERS as [Cluster, ...Cluster[]]
 const NAMES = CLUSTERS.flatMap(({ newer, older }) => [newer, older])
 const pairs = NAMES.flatMap((from) => NAMES.filter((to) => to !== from).map((to) => ({ from, to })))
@@ -96,7 +100,18 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
     expect(JSON.stringify(failure)).toContain(`${to} is out of figs`)
   })
 
-  it.for(CLUSTERS)(
+  it.for(SINCE_0_3)('$older and $newer share presence', async ({ newer, older }) => {
+    await using atOld = await connect(actor(older).url)
+    await using atNew = await connect(actor(newer).url)
+    await atOld.subscribe('room.8', () => {}, { presence: older })
+    await atNew.subscribe('room.8', () => {}, { presence: newer })
+    for (const client of [atOld, atNew]) {
+      const members = async () => (await client.presence('room.8')).map(({ data }) => data).sort()
+      await expect.poll(members, PATIENCE).toEqual([newer, older])
+    }
+  })
+
+  it.for(BEFORE_0_3)(
     '$older refuses presence, and its messages reach members elsewhere',
     async ({ newer, older }) => {
       await using atOld = await connect(actor(older).url)
@@ -204,7 +219,19 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
     }
   })
 
-  it.for(CLUSTERS)(
+  it.for(SINCE_0_3)('queues of $older and $newer merge', async ({ id, newer, older }) => {
+    const queue = `parcels.${id}`
+    await call(newer, 'queue_create', queue)
+    await actor(older).ask('queues', 'create', queue)
+    await call(older, 'queue_send', queue, 'kept')
+    await expect.poll(() => actor(newer).ask('queues', 'discover', queue), PATIENCE).toHaveLength(2)
+    expect(await call(newer, 'queue_merge', queue)).toMatchObject({ not_merged: [] })
+    await expect
+      .poll(() => call(newer, 'queue_receive', queue), PATIENCE)
+      .toMatchObject([{ payload: 'kept' }])
+  })
+
+  it.for(BEFORE_0_3)(
     'a queue of $older keeps its messages, and merging names its node',
     async ({ id, newer, older }) => {
       const queue = `parcels.${id}`

@@ -1,12 +1,12 @@
 /**
- * Nodes of the last release name no callers and limit no tokens. Beside one, or with one on the
+ * Nodes of release 0.2.0 name no callers and limit no tokens. Beside one, or with one on the
  * way, nothing is allowed that was not.
  */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
 import { type Actor, startActor } from './actor.ts'
-import { buildRelease, LAST_RELEASE } from './releases.ts'
+import { buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
 const shared = {
@@ -64,7 +64,7 @@ async function clientOf(url: string, authToken: string): Promise<Client> {
 beforeAll(async () => {
   const emea = { clusterId: 'emea', tokenRights }
   const door = await start({ ...emea, name: 'door', federationConfig: admitted('apac') })
-  old = await startActor(buildRelease(LAST_RELEASE).module('index.js'))
+  old = await startActor(buildRelease('0.2.0').module('index.js'))
   await old.start({
     ...shared,
     clusterId: 'emea',
