@@ -37,20 +37,23 @@ const lockFile = path.join(root, '.install.lock')
 
 /** How long another process's work may take before we stop waiting for it. */
 const LOCK_PATIENCE_MS = 10 * 60_000
+const PROGRESS_INTERVAL_MS = 3000
 
 /**
  * Brings node_modules into the state the lockfile describes; returns at once (a few milliseconds)
  * when it already is. Safe to run from several processes at the same time: one installs, the others
  * wait for it.
  *
- * @param {(child: import('node:child_process').ChildProcess) => void} [onChild] is told of the npm
- *   process, to pass signals on
+ * @param {object} [options]
+ * @param {boolean} [options.runtimeOnly] Leaves out the tools for tests, checks and benchmarks.
+ * @param {(child: import('node:child_process').ChildProcess) => void} [options.onChild] Receives
+ *   the npm process, so that the caller can pass signals on.
  * @throws {Error} with a sentence for the user when the installation fails
  */
-export async function ensureInstalled(onChild = () => {}) {
-  if (!isCurrent()) {
+export async function ensureInstalled({ runtimeOnly = false, onChild = () => {} } = {}) {
+  if (!isCurrent(runtimeOnly)) {
     await withLock(lockFile, async () => {
-      if (!isCurrent()) await install(onChild)
+      if (!isCurrent(runtimeOnly)) await install(runtimeOnly, onChild)
     })
   }
   if (!existsSync(path.join(root, 'dist'))) importSources()
@@ -84,18 +87,37 @@ export function importSources() {
  * package must be there in the locked version. Optional ones may be absent: they are binaries for
  * other platforms.
  */
-function isCurrent() {
+function isCurrent(runtimeOnly) {
   if (!existsSync(pinnedNode)) return false
-  const wanted = readPackages(path.join(root, 'package-lock.json'))
+  const wanted = wantedPackages(runtimeOnly)
   const present = readPackages(path.join(root, 'node_modules', '.package-lock.json'))
-  if (!wanted || !present) return false
-  return Object.entries(wanted).every(([place, want]) => {
-    if (place === '') return true
+  if (wanted.length === 0 || !present) return false
+  return wanted.every(([place, want]) => {
     const have = present[place]
     return have
       ? have.version === want.version && have.integrity === want.integrity
       : want.optional === true
   })
+}
+
+/** Returns the entries of the lockfile to install. tools/runtime lists the runtime's tools. */
+function wantedPackages(runtimeOnly) {
+  const locked = Object.entries(readPackages(path.join(root, 'package-lock.json')) ?? {})
+  return locked.filter(
+    ([place, { dev, devOptional, link }]) =>
+      place.includes('node_modules/') && !link && !(runtimeOnly && (dev || devOptional)),
+  )
+}
+
+/** Prints how many packages have arrived, because npm itself shows no count. */
+function showProgress(runtimeOnly) {
+  const required = wantedPackages(runtimeOnly).filter(([, { optional }]) => !optional)
+  const timer = setInterval(() => {
+    const arrived = required.filter(([place]) => existsSync(path.join(root, place, 'package.json')))
+    const step = arrived.length < required.length ? '' : ', setting up Node.js'
+    console.error(`mpreg: ${arrived.length} of ${required.length} packages${step}`)
+  }, PROGRESS_INTERVAL_MS)
+  return () => clearInterval(timer)
 }
 
 function readPackages(file) {
@@ -106,14 +128,15 @@ function readPackages(file) {
   }
 }
 
-async function install(onChild) {
+async function install(runtimeOnly, onChild) {
   // stderr: the standard output of `mpreg … --json` belongs to its reader.
-  console.error(
-    'mpreg: installing dependencies (first run, or the lockfile changed): about 500 MB, in one to three minutes …',
-  )
+  const what = runtimeOnly ? 'Node.js and the packages that a node needs' : 'the development tools'
+  console.error(`mpreg: installing ${what} (first run, or the lockfile changed) …`)
+  // `npm ci` begins by deleting node_modules, which would break a tour that is still running.
+  const onlyAdds = !runtimeOnly && isCurrent(true)
   const args = [
-    'ci',
-    '--include=dev',
+    ...(onlyAdds ? ['install', '--no-save'] : ['ci']),
+    runtimeOnly ? '--omit=dev' : '--include=dev',
     '--no-audit',
     '--no-fund',
     '--ignore-scripts=false',
@@ -128,13 +151,15 @@ async function install(onChild) {
     shell: command.endsWith('.cmd'),
   })
   onChild(child)
+  const stopProgress = showProgress(runtimeOnly)
   const code = await new Promise((resolve) => {
     child.on('error', () => resolve(-1))
     child.on('exit', resolve)
   })
+  stopProgress()
   if (code !== 0)
     throw new Error(
-      'npm ci failed (see above): no network, or package.json and package-lock.json disagree',
+      'the installation failed (see above): no network, or package.json and package-lock.json disagree',
     )
   if (spawnSync(pinnedNode, ['--version']).status !== 0) {
     throw new Error(

@@ -1,6 +1,6 @@
 /**
- * `node scripts/run.mjs FILE [ARGUMENT …]`: installs what is missing, then runs FILE on the pinned
- * Node.js.
+ * `node scripts/run.mjs [--runtime-only] FILE [ARGUMENT …]`: installs what is missing, then runs
+ * FILE on the pinned Node.js.
  *
  * All npm scripts go through here instead of through prestart/pretest hooks, which npm skips under
  * `ignore-scripts=true`. This process stays only to stand for the real one: it passes signals down,
@@ -30,11 +30,13 @@ const preloaded = ['follow-parent.mjs', 'load-sources.mjs'].flatMap((name) => [
  * same signal.
  *
  * @param {string[]} args the file and its arguments
- * @param {NodeJS.ProcessEnv} [env] extra variables for it
- * @param {boolean} [outlivesParent] go on when whoever started this has ended: npm leaves orphans
- *   behind, an operator's shell means it
+ * @param {object} [options]
+ * @param {NodeJS.ProcessEnv} [options.env] Extra environment variables.
+ * @param {boolean} [options.outlivesParent] Keeps running after the parent process has ended. An
+ *   operator's shell intends that; npm does not.
+ * @param {boolean} [options.runtimeOnly] Installs only what a node and the command line need.
  */
-export async function run(args, env = {}, outlivesParent = false) {
+export async function run(args, { env = {}, outlivesParent = false, runtimeOnly = false } = {}) {
   let child
   let stopping
 
@@ -59,8 +61,11 @@ export async function run(args, env = {}, outlivesParent = false) {
       })
 
   try {
-    await ensureInstalled((npm) => {
-      child = npm
+    await ensureInstalled({
+      runtimeOnly,
+      onChild: (npm) => {
+        child = npm
+      },
     })
   } catch (error) {
     if (!stopping) {
@@ -128,5 +133,7 @@ function parentOf(pid) {
   }
 }
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href)
-  await run(process.argv.slice(2))
+if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+  const runtimeOnly = process.argv[2] === '--runtime-only'
+  await run(process.argv.slice(runtimeOnly ? 3 : 2), { runtimeOnly })
+}
