@@ -241,11 +241,14 @@ export function tlsFiles({
   }
 }
 
-/** An address of the `listen` setting, taken apart. */
-function listenTarget(url: string): ListenTarget {
+/**
+ * Parses an address of the `listen` setting.
+ * @internal
+ */
+export function listenTarget(url: string): ListenTarget {
   // URL knows host and port only of schemes it has heard of.
   const { protocol, hostname, port } = new URL(
-    url.replace(/^(wss?|tcps?):/i, (scheme) => (scheme.endsWith('s:') ? 'https:' : 'http:')),
+    url.replace(/^(wss?|tcps?):/i, (scheme) => (/^(wss|tcps):/i.test(scheme) ? 'https:' : 'http:')),
   )
   const defaultPort = protocol === 'https:' ? 443 : 80
   return {
