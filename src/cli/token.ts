@@ -11,7 +11,7 @@ import {
 import { positiveInteger } from './options/option-values.ts'
 import { type FormatFlags, formatOption, printBody } from './output/body-output.ts'
 import { listAt, numberAt, textAt } from './output/json-value.ts'
-import { CommandFailure } from './output/outcome.ts'
+import { CommandFailure, UsageError } from './output/outcome.ts'
 import { notice, printResult } from './output/remark.ts'
 import { localTime, printTable } from './output/table.ts'
 
@@ -23,6 +23,7 @@ interface CreateFlags extends MonitoringFlags {
   readonly role: Role
   readonly days: number
   readonly keyFile?: string
+  readonly audience?: string
 }
 
 interface Created {
@@ -44,14 +45,19 @@ export function declareTokenCommands(token: Command): void {
     .addOption(new Option('--role <role>', 'what it allows').choices(ROLES).default('reader'))
     .option('--days <n>', 'how long it lasts, 366 at most', positiveInteger, DAYS)
     .option('--key-file <file>', 'sign it here with this key, without a node')
-    .action(async (name: string, { days, keyFile, role, ...flags }: CreateFlags) => {
+    .option('--audience <name>', 'with --key-file: the token_audience of the nodes')
+    .action(async (name: string, { audience, days, keyFile, role, ...flags }: CreateFlags) => {
+      if (audience !== undefined && keyFile === undefined)
+        throw new UsageError(
+          '--audience needs --key-file: a node signs for its own token_audience.',
+        )
       const {
         expiresAt,
         id,
         token: text,
       } = await (keyFile === undefined
         ? createdByNode(monitorClient(flags), name, role, days)
-        : createdHere(keyFile, name, role, days))
+        : createdHere({ keyFile, audience }, name, role, days))
       notice(
         `${name} is ${role} until ${localTime(expiresAt)}. To take that back: mpreg token revoke ${id}`,
       )
@@ -91,15 +97,21 @@ async function createdByNode(
   days: number,
 ): Promise<Created> {
   const body = await ordered(client, name, 'create', { role, days })
+  const token = textAt(body, 'details', 'token')
+  // Nodes of release 0.3.0 answer without the token if creating it takes more than 8 seconds.
+  if (token === undefined)
+    throw new CommandFailure(
+      'Error: The node answered before the token was ready. Create another one.',
+    )
   return {
-    token: textAt(body, 'details', 'token') ?? '',
+    token,
     id: textAt(body, 'details', 'token_id') ?? '',
     expiresAt: numberAt(body, 'details', 'expires_at') ?? 0,
   }
 }
 
 async function createdHere(
-  keyFile: string,
+  { audience, keyFile }: { readonly keyFile: string; readonly audience: string | undefined },
   name: string,
   role: Role,
   days: number,
@@ -109,7 +121,7 @@ async function createdHere(
   const expiresAt = issuedAt + Math.round(days * DAY_SECONDS)
   const id = randomUUID()
   try {
-    const keys = await TokenKeys.load([keyFile])
+    const keys = await TokenKeys.load([keyFile], audience)
     return { token: await keys.sign({ id, name, role, issuedAt, expiresAt }), id, expiresAt }
   } catch (error) {
     throw new CommandFailure(`Error: ${(error as Error).message}.`, { cause: error })

@@ -20,6 +20,14 @@ function statusOf(options: Partial<AccessOptions>, request: Partial<AccessReques
 }
 
 describe('access to the monitoring service', () => {
+  it('needs the token from a proxy, and for a Host that is missing or a network address', () => {
+    for (const request of [{ isProxied: true }, { host: undefined }, { host: '192.0.2.7' }]) {
+      expect(statusOf({}, request)).toBe(401)
+      expect(statusOf({ token: null }, { ...request, method: 'POST', isHarmless: true })).toBe(403)
+      expect(statusOf({}, { ...request, authorization: 'Bearer secret' })).toBe(200)
+    }
+  })
+
   it('lets anybody on this machine read', () => {
     expect(statusOf({}, {})).toBe(200)
     expect(statusOf({}, { method: 'HEAD' })).toBe(200)
@@ -138,7 +146,6 @@ describe('access to the monitoring service', () => {
   })
 
   it.each([
-    undefined,
     'localhost',
     'localhost:1',
     'node.localhost',

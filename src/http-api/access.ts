@@ -14,6 +14,9 @@
  * allows its origin. A page can also ask by a name of its own that resolves to 127.0.0.1 (DNS
  * rebinding); the browser then sends that name as `Host`, so only names that can not be somebody
  * else's are answered without the token.
+ *
+ * A reverse proxy on this machine connects from a loopback address on behalf of anyone. A request
+ * that shows signs of a proxy is therefore treated like one from another machine.
  */
 
 import { isIP } from 'node:net'
@@ -45,6 +48,8 @@ export interface AccessRequest {
   /** Without the query. */
   readonly path: string
   readonly host: string | undefined
+  /** The request has passed a reverse proxy. */
+  readonly isProxied?: boolean
   readonly authorization: string | undefined
   /** Whose token is shown, if it has a name. */
   readonly holder?: FoundHolder
@@ -76,7 +81,6 @@ export function createAccess({
   tokenRequired,
 }: AccessOptions) {
   const loopback = isLoopbackHost(host)
-  const isOpen = loopback && localAccess
   const operators = secretOf(token)
   const readers = secretOf(readToken)
   // Who lets all pages read has not let them change anything.
@@ -92,25 +96,34 @@ export function createAccess({
     )
   }
 
-  function isFree({ isHarmless }: AccessRequest, reads: boolean): boolean {
-    return isOpen && (reads || (isHarmless === true && token === null))
+  function isFree(request: AccessRequest, reads: boolean): boolean {
+    const isHarmless = request.isHarmless === true && token === null
+    return loopback && localAccess && request.isProxied !== true && (reads || isHarmless)
   }
 
-  function refusalOf({ holder }: AccessRequest, needed: ManagementRole): RequestRefusal {
+  function refusalOf(request: AccessRequest, needed: ManagementRole): RequestRefusal {
+    const { holder } = request
     if (holder !== undefined) return refusalOfHolder(holder, needed)
     const isOwn = token !== null || (needed === 'reader' && readToken !== null)
     const ofHolder = hasHolders ? `a token with the role ${needed}` : undefined
-    return withoutToken(isOwn ? "the node's monitoring_token" : ofHolder, needed, loopback)
+    return withoutToken(
+      isOwn ? "the node's monitoring_token" : ofHolder,
+      needed,
+      whyNotLocal(request, host),
+    )
   }
 
   return {
     /** Whether some request may need a token. */
     usesToken: token !== null || readToken !== null || hasHolders,
     /** For the record of a change. */
-    nameOf({ authorization, holder }: Pick<AccessRequest, 'authorization' | 'holder'>): string {
+    nameOf(
+      request: Pick<AccessRequest, 'authorization' | 'holder' | 'host' | 'isProxied'>,
+    ): string {
+      const { authorization, holder } = request
       if (operators.matches(bearerOf(authorization))) return 'monitoring_token'
       if (hasRole(holder, 'reader')) return holder.name
-      return loopback ? LOCAL_ACTOR : 'anybody'
+      return whyNotLocal(request, host) === undefined ? LOCAL_ACTOR : 'anybody'
     },
     /** @throws RequestRefusal 401 or 403 */
     admit(request: AccessRequest) {
@@ -124,8 +137,31 @@ export function createAccess({
         throw refusalOf(request, needed)
       const origins = reads || !tokenRequired ? allowedOrigins : trustedOrigins
       if (loopback) refuseForeignPage(request, host, origins)
+      if (tokenRequired && !isLoopbackName(request.host)) throw refusalOf(request, needed)
     },
   }
+}
+
+/**
+ * Says why a request does not count as coming from this machine, or returns undefined if it does.
+ * @param own the address that the service listens on
+ */
+export function whyNotLocal(
+  { host, isProxied }: Pick<AccessRequest, 'host' | 'isProxied'>,
+  own: string,
+): string | undefined {
+  if (!isLoopbackHost(own)) return 'the service listens beyond this machine'
+  if (isProxied === true) return 'the request came through a proxy'
+  // A proxy that passes the header on sends none if its visitor sent none.
+  return isLoopbackName(host)
+    ? undefined
+    : `the Host header names ${JSON.stringify(host ?? '')}, not this machine`
+}
+
+/** Whether a `Host` header is one that only a client on this machine would normally send. */
+export function isLoopbackName(host: string | undefined): boolean {
+  const name = URL.parse(`http://${host ?? ''}`)?.hostname ?? ''
+  return isLoopbackHost(name) || name.endsWith('.localhost')
 }
 
 /** That a named holder needs. */
@@ -144,15 +180,14 @@ function refusalOfHolder(holder: NonNullable<FoundHolder>, needed: ManagementRol
 function withoutToken(
   wanted: string | undefined,
   needed: ManagementRole,
-  loopback: boolean,
+  notLocal: string | undefined,
 ): RequestRefusal {
   const reasons: Record<ManagementRole, string> = {
     reader: 'monitoring_local_access is off',
     operator: 'it changes the node',
     admin: 'it shows all that is in the process',
   }
-  const isFromElsewhere = !loopback && needed !== 'admin'
-  const why = isFromElsewhere ? 'the service listens beyond this machine' : reasons[needed]
+  const why = needed === 'admin' ? reasons.admin : (notLocal ?? reasons[needed])
   if (wanted !== undefined) {
     return new RequestRefusal(
       401,

@@ -7,6 +7,7 @@
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Clock, Histogram, type LogScope } from '../base/index.ts'
 import { logOncePer, nearestName } from '../telemetry/index.ts'
+import type { TrustedProxies } from '../transport/index.ts'
 import type { MonitoringError } from '../wire/index.ts'
 import type { Access } from './access.ts'
 import { RequestRefusal } from './errors.ts'
@@ -25,6 +26,7 @@ export interface HttpDeps {
   readonly log: LogScope
   readonly access: Access
   readonly holders: RequestHolders
+  readonly proxies: TrustedProxies
   readonly routes: readonly MonitorRoute[]
   /** Filled with the durations of answers, ms, by route pattern. */
   readonly requests: Map<string, Histogram>
@@ -39,7 +41,7 @@ const FAILURE_LOG_INTERVAL_MS = 60_000
 const UNMATCHED = 'unmatched'
 
 export function serveRoutes(app: FastifyInstance, deps: HttpDeps): void {
-  const { access, clock, holders, log, requests, routes } = deps
+  const { access, clock, holders, log, proxies, requests, routes } = deps
   const common = commonHeaders(deps)
   const failures = logOncePer({ clock, intervalMs: FAILURE_LOG_INTERVAL_MS })
   const startedMs = new WeakMap<FastifyRequest, number>()
@@ -59,6 +61,7 @@ export function serveRoutes(app: FastifyInstance, deps: HttpDeps): void {
       method: request.method,
       path: pathOf(request),
       host,
+      isProxied: proxies.visitorOf(request.socket, request.headers).isProxied,
       authorization,
       holder: await holders.lookUp(request),
       origin,
@@ -124,13 +127,14 @@ export function refuseEarly(
 function addRoute(
   app: FastifyInstance,
   route: MonitorRoute,
-  { access, holders }: Pick<HttpDeps, 'access' | 'holders'>,
+  { access, holders, proxies }: Pick<HttpDeps, 'access' | 'holders' | 'proxies'>,
 ): void {
-  const nameOf = (request: FastifyRequest): string =>
-    access.nameOf({
-      authorization: request.headers.authorization,
-      holder: holders.of(request),
-    })
+  const authorOf = (request: FastifyRequest): MonitorRequest['by'] => {
+    const { authorization, host } = request.headers
+    const { address, isProxied } = proxies.visitorOf(request.socket, request.headers)
+    const holder = holders.of(request)
+    return { actor: access.nameOf({ authorization, holder, host, isProxied }), address }
+  }
   app.route({
     method: route.method,
     url: fastifyPath(route.path),
@@ -140,7 +144,7 @@ function addRoute(
       isHarmless: route.isHarmless === true,
     },
     async handler(request, reply) {
-      const asked = asMonitorRequest(request, reply, () => nameOf(request))
+      const asked = asMonitorRequest(request, reply, () => authorOf(request))
       if (route.takesAnyQuery !== true) refuseUnknownParameters(route, Object.keys(asked.query))
       const answer = await route.reply(asked)
       if (answer instanceof StreamAnswer) return reply.type(answer.contentType).send(answer.stream)
@@ -291,11 +295,11 @@ function pathOf(request: FastifyRequest): string {
 export function asMonitorRequest(
   request: FastifyRequest,
   { raw }: FastifyReply,
-  nameOf: () => string = () => '',
+  authorOf: () => MonitorRequest['by'] = () => ({ actor: '', address: request.ip }),
 ): MonitorRequest {
   return {
     get by() {
-      return { actor: nameOf(), address: request.ip }
+      return authorOf()
     },
     params: request.params as Record<string, string>,
     query: request.query as Record<string, unknown>,

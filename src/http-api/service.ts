@@ -11,6 +11,7 @@
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { type Env, type Histogram, hostForUrl } from '../base/index.ts'
+import { TrustedProxies } from '../transport/index.ts'
 import { createAccess, opennessWarning } from './access.ts'
 import { graphOf, type MonitorContext } from './context.ts'
 import { isTaken, MonitorListenError } from './errors.ts'
@@ -48,6 +49,8 @@ export interface MonitorServiceOptions {
   readonly localAccess?: boolean
   /** Whose tokens are accepted besides those two; undefined: nobody's. */
   readonly findHolder?: FindHolder | undefined
+  /** The reverse proxies whose headers are believed. Default: none. */
+  readonly proxies?: TrustedProxies
   /** Undefined: plain HTTP. */
   readonly tls?: MonitorTls | undefined
   /** The name in the verified certificate that a client shows. */
@@ -71,7 +74,7 @@ export interface ManagementServing {
 export type MonitorService = ReturnType<typeof createMonitorService>
 
 export function createMonitorService(views: MonitorViews, options: MonitorServiceOptions) {
-  const { cors, env, host, management, tls } = options
+  const { cors, env, host, management, proxies = new TrustedProxies(), tls } = options
   const { clock } = env
   const log = env.log.scope('fabric.monitoring')
   const accessOptions = { ...options, hasHolders: options.findHolder !== undefined }
@@ -99,7 +102,7 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
     const app = await createWebApp(refuseEarly({ access, cors }))
     // Each with hooks of its own.
     app.register((scope, _options, done) => {
-      serveRoutes(scope, { clock, log, access, holders, routes, requests, cors })
+      serveRoutes(scope, { clock, log, access, holders, proxies, routes, requests, cors })
       done()
     })
     if (management !== undefined) {
@@ -107,7 +110,7 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
         serveManagement(scope, {
           ...options,
           ...management,
-          allowInsecure: management.allowInsecure || tls !== undefined,
+          proxies,
           readToken: options.readToken ?? null,
           holders,
           requests,

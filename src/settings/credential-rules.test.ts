@@ -8,7 +8,7 @@ const warnings = (input: SettingsInput) => resolveSettings(input).warnings
 describe('credentials', () => {
   it('of clients that admit nodes too are worth a warning', () => {
     expect(warnings({ authTokens: { app: 'T' } })).toEqual([
-      'authTokens: admits nodes as well as clients: give nodes credentials of their own in peerAuthTokens',
+      'authTokens: admits nodes as well as clients: give nodes credentials of their own in peerAuthTokens. Until then, a function that reads caller.credential or caller.identity answers 403 to calls that another node forwards',
     ])
     expect(
       warnings({ authTokens: { app: 'T' }, peerAuthTokens: { fabric: 'N' }, peerAuthToken: 'N' }),

@@ -48,7 +48,7 @@ function checkPeerAdmission(settings: Settings, place: Place): void {
     place
       .setting(clientKey)
       .warn(
-        `admits nodes as well as clients: give nodes credentials of their own in ${keyIn(place, 'peerAuthTokens')}`,
+        `admits nodes as well as clients: give nodes credentials of their own in ${keyIn(place, 'peerAuthTokens')}. Until then, a function that reads caller.credential or caller.identity answers 403 to calls that another node forwards`,
       )
   } else if (settings.discoveryTenantMode && !asksClientsForCredentials(settings)) {
     place

@@ -9,6 +9,7 @@
 import { isIP } from 'node:net'
 import { type CamelCase, listedNames, looksLikeMilliseconds } from '../base/index.ts'
 import { FilePathError, filePath } from '../files/index.ts'
+import { addressRange } from '../transport/index.ts'
 import { camelCase, keyIn, type Place, quote, snakeCase } from './report.ts'
 
 export interface Kind<Value, Input = Value> {
@@ -375,6 +376,16 @@ export function host(): Kind<string> {
     if (isIP(value) !== 0 || /^[A-Za-z0-9_.-]+$/.test(value)) return value
     return place.badValue(`expected a host name or an IP address, got ${quote(value)}`)
   })
+}
+
+/** An IP address, or a range in CIDR notation. */
+export function addressOrRange(): Kind<string> {
+  const name = 'an IP address or a CIDR range'
+  return refine({ ...text(), name }, (value, place) =>
+    addressRange(value) === undefined
+      ? place.badValue(`expected ${name} such as 10.0.0.0/8, got ${quote(value)}`)
+      : value,
+  )
 }
 
 /** `null` as a value of its own. */

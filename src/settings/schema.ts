@@ -8,6 +8,7 @@
  */
 import { logLevels } from '../telemetry/index.ts'
 import {
+  addressOrRange,
   bearerToken,
   boolean,
   bytes,
@@ -172,6 +173,14 @@ const transport = {
   tokenKeyFiles: optional(
     list(path()),
     'Files with the keys of signed tokens, the same on all nodes: a secret of 32 characters or more, or an Ed25519 key as PEM. The first signs, all of them check.',
+  ),
+  tokenAudience: optional(
+    nullable(text()),
+    'The `aud` claim that signed tokens get and must have, the same on all nodes. Without it, a token that names any audience is refused.',
+  ),
+  trustedProxies: optional(
+    list(addressOrRange()),
+    'Addresses or CIDR ranges of reverse proxies whose `X-Forwarded-For`, `X-Forwarded-Proto` and `Forwarded` headers are believed. Requests from them never count as local.',
   ),
   tokenRights: optional(
     record(tokenRight),

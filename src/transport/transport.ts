@@ -10,6 +10,8 @@ import type { NodeIdentity } from './node-header.ts'
 import type { DialingProgram } from './program-header.ts'
 
 /** The kind of the other side; selects size limits and back-pressure policy. */
+import type { TrustedProxies } from './security/proxies.ts'
+
 export type ConnectionKind = 'client' | 'internal'
 export type ProtocolId = 'ws' | 'wss' | 'tcp' | 'tcps' | 'memory'
 
@@ -223,6 +225,8 @@ export interface AccessPolicy {
    * needs client certificates.
    */
   readonly credentialsRequired?: boolean
+  /** The reverse proxies whose report of a client's address is believed. Default: none. */
+  readonly proxies?: Pick<TrustedProxies, 'addressOf'> | undefined
   check(request: AccessRequest): RemoteIdentity | AccessRefused
   /**
    * Takes the place of `check` for a request that shows a signed token, which takes a moment.

@@ -252,3 +252,15 @@ describe('the gateway', () => {
     expect(await ask('wait', [])).toEqual(failure(504, 'timed_out'))
   })
 })
+
+describe('the arguments of a request', () => {
+  it('answers 400 to more arguments than a function can take', async () => {
+    const node = await startNode()
+    const server = pagesServer()
+    node.register('count', (...all: unknown[]) => all.length)
+    node.attach(server, { gateway: { functions: ['count'] } })
+    const url = `http://${await listen(server)}/api/count`
+    expect(await (await post(url, Array(50_000).fill(0))).json()).toBe(50_000)
+    expect((await post(url, Array(500_000).fill(0))).status).toBe(400)
+  })
+})

@@ -1,4 +1,5 @@
 /** Whoever asks, as the rest of the API sees them. */
+import type { Visitor } from '../../transport/index.ts'
 import type { ManagementRole } from '../../wire/index.ts'
 import type { FoundHolder } from '../holders.ts'
 
@@ -16,9 +17,7 @@ export interface Actor {
 }
 
 /** What of a request says who asks. */
-export interface Credentials {
-  /** Of the client, or of the proxy before this node. */
-  readonly address: string
+export interface Credentials extends Visitor {
   readonly host: string | undefined
   readonly origin: string | undefined
   readonly authorization: string | undefined

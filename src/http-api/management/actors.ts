@@ -10,7 +10,7 @@
 
 import { isLoopbackHost, KeyedRateLimiter } from '../../base/index.ts'
 import type { ManagementRole } from '../../wire/index.ts'
-import { isAllowedOrigin, LOCAL_ACTOR, refuseForeignPage } from '../access.ts'
+import { isAllowedOrigin, LOCAL_ACTOR, refuseForeignPage, whyNotLocal } from '../access.ts'
 import { RequestRefusal } from '../errors.ts'
 import { type FindHolder, type FoundHolder, hasRole, type TokenHolder } from '../holders.ts'
 import { bearerOf, type Secret, secretOf } from '../secret.ts'
@@ -61,8 +61,7 @@ export class Actors {
   readonly #tokenRequired: boolean
   /** Only programs of this machine can connect. */
   readonly #loopback: boolean
-  /** They may without a token. */
-  readonly #isOpen: boolean
+  readonly #localAccess: boolean
   readonly #findHolder: FindHolder | undefined
   readonly #operators: Secret
   readonly #readers: Secret
@@ -75,7 +74,6 @@ export class Actors {
   readonly #trustedOrigins: readonly string[]
   readonly #failures: KeyedRateLimiter
   readonly #permissions: Readonly<Record<ManagementRole, readonly string[]>>
-  readonly #nobody: Actor
 
   constructor(options: ActorOptions) {
     const { allowedOrigins, clock, findHolder, host, operatorPermissions, readToken, token } =
@@ -84,7 +82,7 @@ export class Actors {
     this.#host = host
     this.#tokenRequired = options.tokenRequired
     this.#loopback = isLoopbackHost(host)
-    this.#isOpen = this.#loopback && options.localAccess !== false
+    this.#localAccess = options.localAccess !== false
     this.#findHolder = findHolder
     this.canSignIn = token !== null || readToken !== null || findHolder !== undefined
     this.#operators = secretOf(token)
@@ -102,13 +100,6 @@ export class Actors {
       reader: READER_PERMISSIONS,
       operator: administrator.filter((permission) => permission !== ADMINISTER),
       admin: administrator,
-    }
-    this.#nobody = {
-      name: this.#loopback ? LOCAL_ACTOR : 'anybody',
-      role: 'operator',
-      permissions: OPERATOR_PERMISSIONS,
-      csrfToken: null,
-      key: '',
     }
   }
 
@@ -132,15 +123,29 @@ export class Actors {
     }
     // By a certificate.
     if (credentials.holder !== undefined) return this.#holderOf(undefined, credentials)
-    if (!this.#isOpen && this.#tokenRequired)
-      throw this.#unidentified(isChange, this.#sessions.wasShown(credentials))
-    if (this.#loopback)
+    return this.#anonymous(credentials)
+  }
+
+  /** @throws RequestRefusal 401 or 403 unless the request may be answered without a token */
+  #anonymous(credentials: Credentials): Actor {
+    const notLocal = whyNotLocal(credentials, this.#host)
+    const isClosed = this.#tokenRequired && !this.#localAccess
+    const needsToken = isClosed || (this.#tokenRequired && credentials.isProxied)
+    if (this.#loopback && !needsToken)
       refuseForeignPage(
         credentials,
         this.#host,
-        isChange ? this.#trustedOrigins : this.#allowedOrigins,
+        credentials.isChange ? this.#trustedOrigins : this.#allowedOrigins,
       )
-    return this.#nobody
+    if (isClosed || (this.#tokenRequired && notLocal !== undefined))
+      throw this.#unidentified(credentials, notLocal ?? 'monitoring_local_access is off')
+    return {
+      name: notLocal === undefined ? LOCAL_ACTOR : 'anybody',
+      role: 'operator',
+      permissions: OPERATOR_PERMISSIONS,
+      csrfToken: null,
+      key: '',
+    }
   }
 
   /**
@@ -272,17 +277,17 @@ export class Actors {
       throw new RequestRefusal(409, 'this node has no token to sign in with: set monitoring_token')
   }
 
-  #unidentified(isChange: boolean, hadSession: boolean): RequestRefusal {
+  #unidentified(credentials: Credentials, reason: string): RequestRefusal {
     if (!this.canSignIn) {
       return new RequestRefusal(
         403,
-        'this node answers other machines only with a token, and has none: set monitoring_token',
+        `this node answers other machines only with a token, and has none: set monitoring_token (${reason})`,
       )
     }
-    let why = 'the service listens beyond this machine'
-    if (this.#loopback) why = 'monitoring_local_access is off'
-    if (hadSession) why = 'the session has ended'
-    const which = isChange ? 'monitoring_token' : 'monitoring_token or monitoring_read_token'
+    const why = this.#sessions.wasShown(credentials) ? 'the session has ended' : reason
+    const which = credentials.isChange
+      ? 'monitoring_token'
+      : 'monitoring_token or monitoring_read_token'
     return new RequestRefusal(401, `this needs the node's ${which} (${why})`)
   }
 }

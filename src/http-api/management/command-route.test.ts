@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { TrustedProxies } from '../../transport/index.ts'
 import { commandRoute } from './command-route.ts'
 import type { ManagementRequest } from './route.ts'
 import type { ManagementOrder } from './views.ts'
@@ -15,7 +16,10 @@ function ask(permission: string, address: string, allowInsecure = false) {
   )
   const actor = { name: 'ada', permissions: ALL }
   return (async () =>
-    route.reply({ actor, credentials: { address } } as unknown as ManagementRequest))()
+    route.reply({
+      actor,
+      credentials: new TrustedProxies().visitorOf({ remoteAddress: address }, {}),
+    } as unknown as ManagementRequest))()
 }
 
 describe('orders over plain HTTP', () => {

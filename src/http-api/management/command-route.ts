@@ -1,5 +1,4 @@
 /** The path of something that changes a node, and what may be done there over plain HTTP. */
-import { isLoopbackHost } from '../../base/index.ts'
 import type { ActionPermission } from '../../wire/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { ManagementRoute } from './route.ts'
@@ -16,13 +15,13 @@ export function commandRoute(
 ): ManagementRoute {
   return {
     ...command,
-    reply({ actor, body, credentials: { address }, idempotencyKey, params, query }) {
+    reply({ actor, body, credentials: { address, isSecure }, idempotencyKey, params, query }) {
       // What changes nodes must not be ordered with a token that whoever listens has read.
-      const isSafe = allowInsecure || isLoopbackHost(address.replace(/^::ffff:/, ''))
+      const isSafe = allowInsecure || isSecure
       if (!isSafe && command.permission !== ACKNOWLEDGE) {
         throw new RequestRefusal(
           403,
-          'changes from other machines need TLS: put a proxy with TLS on this machine before the node, or set mgmt_allow_insecure',
+          'changes from other machines need TLS: put a proxy with TLS before the node, list it in trusted_proxies and let it send X-Forwarded-Proto, or set mgmt_allow_insecure',
         )
       }
       const { name = '', permissions: all = [] } = actor ?? {}

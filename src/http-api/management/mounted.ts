@@ -17,8 +17,6 @@ export interface MountPlace {
   readonly prefix: string
   /** Of the web server; 0: it has none. */
   readonly port: number
-  /** No network can read the requests: they come by TLS or by a Unix socket. */
-  readonly isSecure: boolean
 }
 
 export interface MountedDashboard {
@@ -36,7 +34,7 @@ type MountOptions = Omit<
 const PUBLIC = { host: '0.0.0.0', tokenRequired: true, localAccess: false } as const
 
 export async function mountDashboard(
-  { isSecure, port, prefix }: MountPlace,
+  { port, prefix }: MountPlace,
   options: MountOptions,
 ): Promise<MountedDashboard> {
   const access = createAccess({ ...options, ...PUBLIC })
@@ -46,7 +44,6 @@ export async function mountDashboard(
     ...PUBLIC,
     prefix,
     port: () => port,
-    allowInsecure: options.allowInsecure || isSecure,
     holders: new RequestHolders(options),
     requests: new Map(),
   })

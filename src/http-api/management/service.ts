@@ -15,6 +15,7 @@ import type {
 } from 'fastify'
 import type { Env, Histogram, LogScope } from '../../base/index.ts'
 import { logOncePer, nearestName, type OncePer } from '../../telemetry/index.ts'
+import type { TrustedProxies, Visitor } from '../../transport/index.ts'
 import { type ActionPermission, MANAGEMENT_ROOT } from '../../wire/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { RequestHolders } from '../holders.ts'
@@ -59,6 +60,7 @@ export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operato
   readonly views: ManagementViews
   readonly pageFolder: PageFolder
   readonly holders: RequestHolders
+  readonly proxies: TrustedProxies
   /** `mgmt_enabled` */
   readonly changesEnabled: boolean
   identity(): NodeIdentity
@@ -162,12 +164,17 @@ class ManagementService {
   addHooks(app: FastifyInstance): void {
     app.addHook('onRequest', async (request) => void (await this.#options.holders.lookUp(request)))
     if (this.#options.sharedSessions !== undefined)
-      app.addHook('onRequest', (request) => this.#actors.followSession(credentialsOf(request)))
+      app.addHook('onRequest', (request) =>
+        this.#actors.followSession(this.#credentialsOf(request)),
+      )
     app.setErrorHandler((error: FastifyError | Error, request, reply) => {
       const refusal = asRefusal(error)
       if (refusal.status >= 500 && refusal !== error) {
         this.#failures.log(request.routeOptions.url ?? '', (more) =>
-          this.#log.error(`${request.method} ${request.url} failed${more}`, error),
+          this.#log.error(
+            `${request.method} ${request.url.replace(/\?.*/, '')} failed${more}`,
+            error,
+          ),
         )
       }
       return sendRefusal(this.#answers, request, reply, refusal)
@@ -231,7 +238,9 @@ class ManagementService {
   }
 
   #credentialsOf(request: FastifyRequest): Credentials {
-    return { ...credentialsOf(request), holder: this.#options.holders.of(request) }
+    const { holders, proxies } = this.#options
+    const visitor = proxies.visitorOf(request.socket, request.headers)
+    return { ...credentialsOf(request), ...visitor, holder: holders.of(request) }
   }
 
   /**
@@ -331,15 +340,12 @@ const EVENTS = {
 
 function credentialsOf({
   headers,
-  // A Unix socket has none.
-  ip = '',
   method,
   query,
-}: FastifyRequest): Omit<Credentials, 'holder'> {
+}: FastifyRequest): Omit<Credentials, 'holder' | keyof Visitor> {
   const { authorization, cookie, host, origin, 'x-csrf-token': csrfToken } = headers
   return {
     apiKey: headers['x-api-key']?.toString(),
-    address: ip,
     host,
     origin,
     authorization,

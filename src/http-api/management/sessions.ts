@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/index.ts'
-import { isLoopbackHost } from '../../base/index.ts'
+import { isLoopbackName } from '../access.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { Actor, Credentials } from './actor.ts'
 
@@ -115,7 +115,7 @@ export function createSessions(deps: SessionDeps) {
       { host, origin }: Pick<Credentials, 'host' | 'origin'>,
       token?: string,
     ): { readonly actor: Actor; readonly cookie: string } {
-      const isLocal = isLocalHost(host)
+      const isLocal = isLoopbackName(host)
       const isPlain = origin?.startsWith('http:') === true
       if (!isLocal && isPlain && !allowInsecure) {
         throw new RequestRefusal(
@@ -142,9 +142,4 @@ export function createSessions(deps: SessionDeps) {
       return cookieOf('', 0)
     },
   }
-}
-
-function isLocalHost(host: string | undefined): boolean {
-  const name = URL.parse(`http://${host}`)?.hostname ?? ''
-  return isLoopbackHost(name) || name.endsWith('.localhost')
 }

@@ -15,7 +15,12 @@ import {
   mountDashboard,
 } from '../../http-api/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import { clientCertificateName, isWildcardHost, loadHttpsTls } from '../../transport/index.ts'
+import {
+  clientCertificateName,
+  isWildcardHost,
+  loadHttpsTls,
+  TrustedProxies,
+} from '../../transport/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import { pageFolder } from '../management/page-folder.ts'
 import { machineViews } from '../multiprocess/machine-view.ts'
@@ -63,6 +68,7 @@ export function createMonitoringServer(
         token: settings.monitoringToken,
         readToken: settings.monitoringReadToken,
         findHolder,
+        proxies: new TrustedProxies(settings.trustedProxies),
         allowedOrigins: settings.allowedOrigins,
         changesEnabled: settings.mgmtEnabled,
         allowInsecure: settings.mgmtAllowInsecure,
@@ -85,6 +91,7 @@ export function createMonitoringServer(
         allowedOrigins: settings.allowedOrigins,
         localAccess: settings.monitoringLocalAccess,
         findHolder,
+        proxies: new TrustedProxies(settings.trustedProxies),
         tls,
         ...(tls && { certificateName: (socket) => clientCertificateName(socket as TLSSocket) }),
         management: {

@@ -189,6 +189,7 @@ export class Listeners {
       // A node could pass on calls in any name.
       clientNames: Object.keys(fabricLimits(settings.tokenRights)),
       requireClientCertificate,
+      trustedProxies: settings.trustedProxies,
       onRefused,
       ...(readSigned !== undefined && { readSigned }),
       ...(settings.authTokenFile !== null && { tokenFile: settings.authTokenFile }),

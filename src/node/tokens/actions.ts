@@ -39,6 +39,7 @@ export const tokenActions = [
       ),
     },
     endsWithProcess: true,
+    isAwaited: true,
     async preview(tokens, { actor: by, input, name }) {
       const { days, role } = withDefaults(input)
       await tokens.refuseImpossible({ name, by, days, role })

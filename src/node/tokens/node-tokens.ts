@@ -162,7 +162,8 @@ export class NodeTokens {
 
   async #restore(stored: Promised<KeyValueStore> | undefined): Promise<void> {
     const { env, settings } = this.#host
-    if (this.areAccepted) this.#keys = await TokenKeys.load(settings.tokenKeyFiles)
+    if (this.areAccepted)
+      this.#keys = await TokenKeys.load(settings.tokenKeyFiles, settings.tokenAudience)
     if (stored === undefined) return
     await this.#revocations.restore(stored)
     const nowMs = env.clock.wall() * 1000

@@ -1,4 +1,4 @@
-import { generateKeyPairSync } from 'node:crypto'
+import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -130,4 +130,61 @@ it('a file without a key says what is wrong with it', async () => {
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   })
   await expect(load('ec.pem', publicKey)).rejects.toThrow('no Ed25519 key')
+})
+
+describe('a public key', () => {
+  const key = createPublicKey(pair.publicKey)
+  const der = key.export({ type: 'spki', format: 'der' })
+  const jwk = JSON.stringify(key.export({ format: 'jwk' }))
+
+  it('is found after a comment, and signs nothing', async () => {
+    const keys = await TokenKeys.load([
+      file('noted.pem', `# not the PRIVATE KEY\n${pair.publicKey}`),
+    ])
+    const signed = await (await TokenKeys.load([files.private])).sign(token)
+    expect(await keys.read(signed, NOW)).toEqual(token)
+    await expect(keys.sign(token)).rejects.toThrow('only public keys')
+  })
+
+  it.each(
+    Object.entries({
+      JWK: jwk,
+      'a set of JWKs': `{"keys":[${jwk}]}`,
+      'JWK in base64': btoa(jwk),
+      'PEM in base64': btoa(pair.publicKey),
+      'PEM as a JSON string': JSON.stringify(pair.publicKey),
+      'PEM without its boundaries': `# staging\n${der.toString('base64')}`,
+      'DER in base64url': der.toString('base64url'),
+      'DER in hex': der.toString('hex').replace(/..(?!$)/g, '$&:'),
+      OpenSSH: `ssh-ed25519 ${'A'.repeat(68)} anna@example`,
+      'OpenSSH without its label': btoa(`\0\0\0\vssh-ed25519\0\0\0 ${'k'.repeat(32)}`),
+      'RFC 4716': `---- BEGIN SSH2 PUBLIC KEY ----\n${'A'.repeat(68)}`,
+    }),
+  )('as %s is refused, and never becomes a secret', async (_form, text) => {
+    await expect(TokenKeys.load([file('other.key', text)])).rejects.toThrow('can not be used')
+  })
+})
+
+describe('the audience of a token', () => {
+  it.each([
+    [null, 'billing', false],
+    ['shop', 'billing', false],
+    ['shop', undefined, false],
+    ['shop', 'shop', true],
+    ['shop', ['billing', 'shop'], true],
+  ])('at a node for %j may be %j: %s', async (own, aud, isAccepted) => {
+    const claims = { role: 'admin', iat: NOW, exp: NOW + DAY, jti: token.id, sub: 'anna' }
+    const text = await new SignJWT({ ...claims, ...(aud && { aud }) })
+      .setProtectedHeader({ alg: 'Ed25519' })
+      .sign(createPrivateKey(pair.privateKey))
+    const found = await (await TokenKeys.load([files.public], own)).read(text, NOW)
+    expect(found).toMatchObject(
+      isAccepted ? { name: 'anna' } : { refusal: expect.stringContaining('token_audience') },
+    )
+  })
+
+  it('is that of the node that signs it', async () => {
+    const keys = await TokenKeys.load([files.secret], 'shop')
+    expect(await keys.read(await keys.sign(token), NOW)).toEqual(token)
+  })
 })

@@ -11,6 +11,7 @@ import type { JWTPayload } from 'jose'
 import { FileError, readTextFile } from '../../files/index.ts'
 import { AccessSettingsError } from '../../transport/index.ts'
 import { MANAGEMENT_ROLES, type ManagementRole } from '../../wire/index.ts'
+import { keyFormOf } from './key-forms.ts'
 
 export interface SignedToken {
   readonly id: string
@@ -56,14 +57,19 @@ export class TokenKeys {
   readonly #jose: Jose
   /** The first that can sign does. */
   readonly #keys: readonly Key[]
+  readonly #audience: string | null
 
-  /** @throws AccessSettingsError (by way of the promise) for a file that has no key */
-  static async load(files: readonly string[]): Promise<TokenKeys> {
+  /**
+   * Rejects with an AccessSettingsError for a file that has no usable key.
+   * @param audience the `aud` claim that tokens get and must have; null: they must have none
+   */
+  static async load(files: readonly string[], audience: string | null = null): Promise<TokenKeys> {
     const keys = await Promise.all(files.map(readKey))
-    return new TokenKeys(await import('jose'), keys)
+    return new TokenKeys(await import('jose'), keys, audience)
   }
 
-  private constructor(jose: Jose, keys: readonly Key[]) {
+  private constructor(jose: Jose, keys: readonly Key[], audience: string | null) {
+    this.#audience = audience
     this.#jose = jose
     this.#keys = keys
   }
@@ -89,7 +95,7 @@ export class TokenKeys {
     const days = (expiresAt - issuedAt) / DAY_SECONDS
     if (!(days > 0 && days <= TOKEN_DAYS_MAX))
       throw new AccessSettingsError(`a token lasts up to ${TOKEN_DAYS_MAX} days, not ${days}`)
-    return new this.#jose.SignJWT({ role })
+    return new this.#jose.SignJWT({ role, ...(this.#audience !== null && { aud: this.#audience }) })
       .setProtectedHeader({ alg: key.algorithm, typ: 'JWT' })
       .setSubject(name)
       .setJti(id)
@@ -118,13 +124,14 @@ export class TokenKeys {
     const { errors, jwtVerify } = this.#jose
     try {
       const { payload } = await jwtVerify(text, check, {
-        algorithms: [algorithm],
+        // RFC 9864 renames EdDSA with this curve to Ed25519.
+        algorithms: algorithm === 'EdDSA' ? [algorithm, 'Ed25519'] : [algorithm],
         clockTolerance: CLOCK_SKEW_SECONDS,
         currentDate: new Date(now * 1000),
         maxTokenAge: TOKEN_DAYS_MAX * DAY_SECONDS,
         requiredClaims: ['sub', 'jti', 'iat', 'exp'],
       })
-      return signedToken(payload)
+      return audienceRefusal(payload, this.#audience) ?? signedToken(payload)
     } catch (error) {
       if (error instanceof errors.JWTExpired) return expired(error.payload)
       if (error instanceof errors.JWTClaimValidationFailed)
@@ -133,6 +140,16 @@ export class TokenKeys {
       throw error
     }
   }
+}
+
+/** RFC 7519, section 4.1.3, and RFC 8725, section 3.9. */
+function audienceRefusal({ aud }: JWTPayload, own: string | null): TokenRefusal | undefined {
+  if (own === null ? aud === undefined : [aud].flat().includes(own)) return undefined
+  const why =
+    own === null
+      ? 'it names an audience, and this node has no token_audience'
+      : `its audience is not ${JSON.stringify(own)}, the token_audience of this node`
+  return { refusal: `this token is not accepted: ${why}` }
 }
 
 function signedToken(payload: JWTPayload): SignedToken | TokenRefusal {
@@ -165,7 +182,12 @@ async function readKey(file: string): Promise<Key> {
   } catch (cause) {
     throw unusable(cause instanceof FileError ? `it ${cause.reason}` : messageOf(cause), cause)
   }
-  if (!text.startsWith('-----BEGIN')) {
+  // Text may precede the boundary (RFC 7468, section 2).
+  const pemAt = text.indexOf('-----BEGIN')
+  if (pemAt < 0) {
+    const form = keyFormOf(text)
+    if (form !== undefined)
+      throw unusable(`it holds ${form}, which must not serve as a secret. Convert it to PEM`)
     if (text.length < SECRET_CHARACTERS_MIN)
       throw unusable(
         `a secret has at least ${SECRET_CHARACTERS_MIN} characters. mpreg token key prints one`,
@@ -174,9 +196,9 @@ async function readKey(file: string): Promise<Key> {
     return { algorithm: 'HS256', check: secret, sign: secret }
   }
   try {
-    const isPrivate = text.includes('PRIVATE KEY')
-    const sign = isPrivate ? createPrivateKey(text) : undefined
-    const check = createPublicKey(text)
+    const pem = text.slice(pemAt)
+    const sign = pem.includes('PRIVATE KEY-----') ? createPrivateKey(pem) : undefined
+    const check = createPublicKey(pem)
     if (check.asymmetricKeyType === 'ed25519') return { algorithm: 'EdDSA', check, sign }
   } catch (cause) {
     throw unusable(messageOf(cause), cause)

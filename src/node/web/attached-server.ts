@@ -159,7 +159,6 @@ export class AttachedServer implements Attachment, Interceptor {
     this.#dashboard ??= monitoring?.mount({
       prefix: this.options.dashboard ?? '',
       port: isUnixSocket ? 0 : (address?.port ?? 0),
-      isSecure: isUnixSocket || this.server instanceof TlsServer,
     })
     return this.#dashboard
   }

@@ -5,6 +5,8 @@ import { finished } from 'node:stream'
 import { GatewayError } from './gateway-answers.ts'
 
 const JSON_TYPE = /^application\/json\s*(?:;|$)/i
+/** Arguments are passed on the stack, which overflows at about twice this number. */
+const ARGUMENTS_MAX = 60_000
 
 /**
  * The arguments of a call as JSON text: an array of positional ones, or an object of named ones.
@@ -23,9 +25,8 @@ export async function readArguments(request: IncomingMessage, bytesMax: number):
       'send the body as Content-Type: application/json',
     )
   const text = body.toString().trim()
-  const problem = isUtf8(body) ? syntaxProblem(text) : 'it is not valid UTF-8'
-  if (problem !== undefined)
-    throw new GatewayError(400, 'invalid_body', `the body is not JSON: ${problem}`)
+  const problem = isUtf8(body) ? problemOf(text) : 'is not JSON: it is not valid UTF-8'
+  if (problem !== undefined) throw new GatewayError(400, 'invalid_body', `the body ${problem}`)
   if (text.startsWith('[') || text.startsWith('{')) return text
   throw new GatewayError(
     400,
@@ -34,12 +35,14 @@ export async function readArguments(request: IncomingMessage, bytesMax: number):
   )
 }
 
-function syntaxProblem(text: string): string | undefined {
+function problemOf(text: string): string | undefined {
   try {
-    JSON.parse(text)
-    return undefined
+    const value: unknown = JSON.parse(text)
+    return Array.isArray(value) && value.length > ARGUMENTS_MAX
+      ? `has more than ${ARGUMENTS_MAX} arguments: pass a long list as one argument`
+      : undefined
   } catch (error) {
-    return (error as Error).message
+    return `is not JSON: ${(error as Error).message}`
   }
 }
 

@@ -78,8 +78,9 @@ export class Gateway {
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> {
+    const peer = request.socket.remoteAddress ?? ''
     const asked: AccessRequest = {
-      remoteAddress: request.socket.remoteAddress ?? '',
+      remoteAddress: this.#access.proxies?.addressOf(peer, request.headers) ?? peer,
       headers: request.headers as AccessRequest['headers'],
       // Without the query: a token there would end up in the logs of proxies.
       path: '/',

@@ -18,12 +18,14 @@ const REFUSED_NODE: AccessRefused = {
 
 export class WebAccess implements AccessPolicy {
   readonly credentialsRequired: boolean
+  readonly proxies: AccessPolicy['proxies']
   readonly #own: Access
   readonly #origins: readonly string[]
 
   /** @param own the policy of the node's own port */
   constructor(own: Access, settings: Settings) {
     this.#own = own
+    this.proxies = own.proxies
     this.#origins = own.snapshot().allowedOrigins
     this.credentialsRequired = isCredentialRequired(settings)
   }

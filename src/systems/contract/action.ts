@@ -69,6 +69,11 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    */
   readonly endsWithProcess?: boolean
   /**
+   * The caller waits however long the action takes, because the answer is the only copy of its
+   * result. Other actions answer `accepted` after 8 seconds and continue in the background.
+   */
+  readonly isAwaited?: boolean
+  /**
    * What would be done, as one sentence with numbers: `95 messages go back to mails`.
    * @throws Error with the reason why it can not be done, NeededError
    */

@@ -23,6 +23,7 @@ import { type Env, type LogScope, normalOrigin, originMatches } from '../../base
 import { FileError, readTextFile, readTextFileSync } from '../../files/index.ts'
 import { firstLine } from '../errors.ts'
 import type { AccessPolicy, AccessRefused, AccessRequest, RemoteIdentity } from '../transport.ts'
+import { TrustedProxies } from './proxies.ts'
 import { AccessSettingsError, parseTokenFile } from './token-file.ts'
 
 export interface AccessOptions {
@@ -60,6 +61,8 @@ export interface AccessOptions {
   readonly onRefused?: (refused: AccessRefused, request: AccessRequest) => void
   /** Accept nothing but a verified client certificate. */
   readonly requireClientCertificate?: boolean
+  /** Addresses and CIDR ranges of the reverse proxies whose headers are believed. */
+  readonly trustedProxies?: readonly string[]
 }
 
 export interface AccessSnapshot {
@@ -114,6 +117,7 @@ export function createAccess(env: Env, options: AccessOptions): Access {
 
 class AccessList implements Access {
   readonly credentialsRequired: boolean
+  readonly proxies: TrustedProxies
   readonly #log: LogScope
   readonly #options: AccessOptions
   readonly #origins: readonly string[]
@@ -137,6 +141,7 @@ class AccessList implements Access {
     const { apiKeys = {}, peerApiKeys = {}, peerTokens = {}, tokenFile } = options
     this.#log = env.log.scope('core.transport')
     this.#options = options
+    this.proxies = new TrustedProxies(options.trustedProxies)
     this.#origins = (options.allowedOrigins ?? []).map(normalizeOrigin)
     this.#peerTokens = credentials('bearer', Object.entries(peerTokens), () => 'node')
     this.#peerApiKeys = credentials('api-key', Object.entries(peerApiKeys), () => 'node')

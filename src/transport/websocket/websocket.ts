@@ -410,13 +410,15 @@ function upgrade(
   const { options, protocol } = accepting
   if (isFull(accepting, socket)) return
   const access = options.access ?? DEFAULT_ACCESS
+  const peer = socket.remoteAddress ?? ''
+  const address = access.proxies?.addressOf(peer, request.headers) ?? peer
   const asked: AccessRequest = {
-    remoteAddress: socket.remoteAddress ?? '',
+    remoteAddress: address,
     headers: request.headers as Record<string, string>,
     path: request.url ?? '/',
     clientCertificate: protocol === 'wss' ? clientCertificateName(socket as TLSSocket) : undefined,
   }
-  const handshake: Handshake = { request, socket, head, headers: keptHeaders(request) }
+  const handshake: Handshake = { address, request, socket, head, headers: keptHeaders(request) }
   const later = access.checkSigned?.(asked)
   if (later === undefined) return admit(accepting, sockets, handshake, access.check(asked))
   socket.on('error', ignore)
@@ -427,6 +429,8 @@ function upgrade(
 }
 
 interface Handshake {
+  /** The address of the client, which may be behind a trusted proxy. */
+  readonly address: string
   readonly request: IncomingMessage
   readonly socket: Socket
   readonly head: Buffer
@@ -446,11 +450,11 @@ function isFull({ connections, context, options }: Accepting, socket: Socket): b
 function admit(
   { accept, connections, context, limits, options, protocol }: Accepting,
   sockets: WebSocketServer,
-  { head, headers, request, socket }: Handshake,
+  { address, head, headers, request, socket }: Handshake,
   identity: RemoteIdentity | AccessRefused,
 ): void {
   if ('status' in identity) return refuse(context, socket, identity.status, identity.reason)
-  const remote = `${hostForUrl(socket.remoteAddress ?? '')}:${socket.remotePort}`
+  const remote = `${hostForUrl(address)}:${socket.remotePort}`
   sockets.handleUpgrade(request, socket, head, (ws) => {
     const connection = new WebSocketConnection(context, ws as OwnedWebSocket, socket, {
       kind: options.kind ?? 'client',

@@ -76,6 +76,7 @@ export class ActionRunner {
       }),
       run: () => this.#run(action, order, via),
     })
+    if (action.definition.isAwaited === true) return work
     return this.#withinTime(work, { ...order, id: this.#journal.recordId(order) })
   }
 
