@@ -89,6 +89,7 @@ function wrapLines(lines: readonly string[], width: number): string[] {
   const result: string[] = []
   let paragraph: string[] = []
   let isFenced = false
+  let isExample = false
   const endParagraph = (): void => {
     const fits = paragraph.every((line) => line.length <= width)
     result.push(...(fits ? paragraph : fill(paragraph.join(' '), width)))
@@ -97,9 +98,10 @@ function wrapLines(lines: readonly string[], width: number): string[] {
   for (const line of lines) {
     const isFence = line.startsWith('```')
     if (isFence) isFenced = !isFenced
+    if (line.startsWith('@')) isExample = line.startsWith('@example')
     const continuesItem = /^ {2,3}\S/.test(line) && PARAGRAPH_START.test(paragraph[0] ?? '')
     const isVerbatim = /^(?:$|\s|\|)/.test(line) && !continuesItem
-    if (isFence || isFenced || isVerbatim || DIRECTIVE.test(line)) {
+    if (isFence || isFenced || isExample || isVerbatim || DIRECTIVE.test(line)) {
       endParagraph()
       result.push(line)
       continue

@@ -7,9 +7,7 @@
  * off costs nothing but the question:
  *
  *     if (diagnostics.enabled('peer_dial')) {
- *       diagnostics.line('peer_dial',
- *         `[DIAG_PEER_DIAL] node=${word(nodeId)} loop connected_ratio=${fixed(ratio,
- *         2)} interval=${seconds(interval, 3)}`)
+ *       diagnostics.line('peer_dial', `[DIAG_PEER_DIAL] node=${word(nodeId)} loop`)
  *     }
  */
 import type { LogLevel } from '../base/index.ts'

@@ -4,8 +4,8 @@
  *
  *     rule({
  *       code: 'disk_slow',
- *       find: ({ nodes }: Examination<DiskFacts>) => nodes.filter(({ disk_ms = 0 }) => disk_ms >
- *         200),
+ *       find: ({ nodes }: Examination<DiskFacts>) =>
+ *         nodes.filter(({ disk_ms = 0 }) => disk_ms > 200),
  *       severity: 'warning',
  *       node: ({ node_id }) => node_id,
  *       …
