@@ -93,6 +93,8 @@ export const SHUTDOWN_REASON = 'listener shutdown'
 export const TOO_LATE_REASON = 'the node is stopping'
 export const CLOSE_PROTOCOL_ERROR = 1002
 export const CLOSE_ABNORMAL = 1006
+/** A text message or a close reason was not UTF-8 (RFC 6455 §8.1). */
+export const CLOSE_INVALID_TEXT = 1007
 /**
  * The node does not want the connection: its credential is refused by now, or an operator has ended
  * it. The reason says which.

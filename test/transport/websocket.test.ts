@@ -99,18 +99,36 @@ describe('WebSocket on the wire', () => {
     expect(await raw.take(7)).toBe('8205' + '6279746573')
   })
 
-  it('keeps the connection when a message is not UTF-8', async () => {
+  it('keeps the connection when a binary message is not UTF-8', async () => {
     const { first } = await listen()
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
-    const bad = Buffer.from([0xff, 0xfe])
-    for (const opcode of [1, 2])
-      raw.write(Buffer.concat([Buffer.from([0x80 | opcode, 0x82, 0, 0, 0, 0]), bad]))
+    raw.write(Buffer.from('828200000000fffe', 'hex'))
     raw.write(masked(2, 'good'))
     const accepted = await first
-    await accepted.arrived(3)
-    expect(accepted.malformed).toHaveLength(2)
+    await accepted.arrived(2)
+    expect(accepted.malformed).toHaveLength(1)
     expect(accepted.messages).toEqual(['good'])
+  })
+
+  it.each([
+    ['a text message', '818200000000fffe'],
+    ['a text message in fragments', '018100000000ff808100000000fe'],
+    ['a close reason', '88840000000003e8fffe'],
+  ])('closes with 1007 when %s is not UTF-8', async (_, frames) => {
+    const { first } = await listen()
+    using raw = await RawSocket.connect(listener.port)
+    await upgrade(raw)
+    raw.write(Buffer.concat([Buffer.from(frames, 'hex'), masked(2, 'late')]))
+    expect(await raw.take(4)).toMatch(/^88..03ef$/)
+    expect((await first).messages).toEqual([])
+  })
+
+  it('selects the subprotocol mpreg when a client offers it', async () => {
+    await listen()
+    using raw = await RawSocket.connect(listener.port)
+    const head = await upgrade(raw, '/', { 'Sec-WebSocket-Protocol': 'mqtt, mpreg' })
+    expect(head).toContain('Sec-WebSocket-Protocol: mpreg\r\n')
   })
 
   it('puts a fragmented message together and answers pings between the fragments', async () => {

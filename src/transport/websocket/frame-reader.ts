@@ -12,7 +12,7 @@ import { applyMask } from './masking.ts'
 
 export interface MessageSink {
   /** The payload of a message is in `chunk`, from `start` to `end`. */
-  received(chunk: Buffer, start: number, end: number): void
+  received(chunk: Buffer, start: number, end: number, isText: boolean): void
 }
 
 /**
@@ -125,7 +125,7 @@ function readFrames(receiver: LibraryReceiver, chunk: Buffer, from: number): num
     // The limit is read anew each time: a message can change it.
     if (end > chunk.length || length > receiver._maxPayload) break
     if (maskBit !== 0) applyMask(chunk, start, end, chunk.readInt32LE(start - 4))
-    receiver.sink?.received(chunk, start, end)
+    receiver.sink?.received(chunk, start, end, first === WHOLE_TEXT)
     at = end
   }
   return at

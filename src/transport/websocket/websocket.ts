@@ -7,10 +7,11 @@
  * events provide. Every frame is written whole and nothing is compressed, so the two writers can
  * not interleave within a frame.
  *
- * Any path is accepted, queries are ignored, no subprotocol is ever selected. Messages are sent as
- * binary and accepted as binary or text.
+ * Any path is accepted, queries are ignored, and the only subprotocol that is ever selected is
+ * `mpreg`. Messages are sent as binary and accepted as binary or text.
  */
 
+import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -25,6 +26,7 @@ import {
 import { hostForUrl } from '../../base/index.ts'
 import {
   CLOSE_ABNORMAL,
+  CLOSE_INVALID_TEXT,
   CLOSE_KEEPALIVE_TIMEOUT,
   CLOSE_PROTOCOL_ERROR,
   CLOSE_TIMEOUT_MS,
@@ -91,8 +93,12 @@ interface WebSocketInit extends ConnectionInit {
 class OwnedWebSocket extends WebSocket {
   connection: WebSocketConnection | undefined = undefined
 
-  /** The library gives no reason when a message is too large. */
+  /**
+   * The library gives no reason when a message is too large. It also sends the peer's close reason
+   * back unchecked, because its check of UTF-8 is switched off.
+   */
   override close(code?: number, reason?: string | Buffer): void {
+    if (Buffer.isBuffer(reason) && !isUtf8(reason)) return super.close(CLOSE_INVALID_TEXT)
     const isTooLarge = code === CLOSE_TOO_BIG && reason === undefined
     super.close(code, isTooLarge ? this.connection?.tooLarge : reason)
   }
@@ -101,6 +107,9 @@ class OwnedWebSocket extends WebSocket {
     return (this as unknown as { readonly _receiver: LibraryReceiver })._receiver
   }
 }
+
+/** Clients that have to offer a subprotocol can offer this one. It changes nothing. */
+const SUBPROTOCOL = 'mpreg'
 
 const SILENT = -1
 /**
@@ -125,6 +134,8 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   /** When the last keep-alive ping was sent, by the clock; NaN once it was answered. */
   #pingSentMs = Number.NaN
   #pings: Map<string, () => void> | undefined
+  /** Whether the message that is being delivered came as text, and not as binary. */
+  #isText = false
 
   constructor(context: TransportContext, ws: OwnedWebSocket, socket: Socket, init: WebSocketInit) {
     super(context, socket, init.dialed ? clientFraming : serverFraming, init)
@@ -222,10 +233,20 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     return new SlowConsumerError(waiting, `no answer to a ping for ${this.pongTimeoutMs / 1000} s`)
   }
 
-  received(chunk: Buffer, start: number, end: number): void {
+  received(chunk: Buffer, start: number, end: number, isText: boolean): void {
     // A peer that sends messages is alive, even if its pong waits behind them.
     this.#pongDueMs = 0
+    this.#isText = isText
     this.deliver(chunk, start, end)
+  }
+
+  /** An invalid binary message is only lost. Invalid text ends the connection (RFC 6455 §8.1). */
+  protected override deliverMalformed(error: Error): void {
+    if (!this.#isText) return super.deliverMalformed(error)
+    this.context.counters.malformed++
+    this.fail(CLOSE_INVALID_TEXT, error)
+    this.writer.flush()
+    this.startClose(CLOSE_INVALID_TEXT, 'text is not valid UTF-8')
   }
 
   pongReceived(data: Buffer): void {
@@ -295,9 +316,9 @@ function receivedBytesMaxOf({
   return receivedBytesMax
 }
 
-function onMessage(this: WebSocket, data: RawData): void {
+function onMessage(this: WebSocket, data: RawData, isBinary: boolean): void {
   const payload = data as Buffer
-  ;(this as OwnedWebSocket).connection?.received(payload, 0, payload.length)
+  ;(this as OwnedWebSocket).connection?.received(payload, 0, payload.length, !isBinary)
 }
 
 function onPong(this: WebSocket, data: Buffer): void {
@@ -367,10 +388,10 @@ export function acceptUpgrades(
     perMessageDeflate: false,
     clientTracking: false,
     maxPayload: receivedBytesMaxOf(limits),
-    // Checked here, so that an invalid message costs one message and not the connection.
+    // The connection checks each message itself, while it decodes it.
     skipUTF8Validation: true,
     closeTimeout: CLOSE_TIMEOUT_MS,
-    handleProtocols: () => false,
+    handleProtocols: (offered) => offered.has(SUBPROTOCOL) && SUBPROTOCOL,
     WebSocket: OwnedWebSocket,
   }
   const sockets = new WebSocketServer(serverOptions)
