@@ -41,7 +41,7 @@ const program = new Command('mpreg')
   .exitOverride()
 
 const declared = new Set<string>()
-const words = process.argv.slice(2)
+const words = withToolName(process.argv.slice(2))
 const named = words.find((word) => !word.startsWith('-'))
 const context = {
   program,
@@ -68,9 +68,18 @@ process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
 process.stderr.on('error', () => {})
 
 try {
-  await program.parseAsync()
+  await program.parseAsync(words, { from: 'user' })
 } catch (error) {
   process.exitCode = await exitCodeOf(error)
+}
+
+/** A tool of `mpreg debug` may be named by its file, such as `tools/debug/fabric_lab.py`. */
+function withToolName(given: string[]): string[] {
+  const at = given.findIndex((word) => !word.startsWith('-'))
+  const [, file] = /^(?:.*[\\/])?([a-z][\w-]*)(?:\.py)?$/.exec(given[at + 1] ?? '') ?? []
+  return given[at] === 'debug' && file !== undefined
+    ? given.with(at + 1, file.replaceAll('_', '-'))
+    : given
 }
 
 /** Declares the options and sub-commands of the selected commands. */

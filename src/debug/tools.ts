@@ -64,7 +64,7 @@ export const debugTools: readonly ToolEntry[] = [
   {
     name: 'analyze-peer-dial-diag',
     summary: 'Show from a log whether nodes dial as many peers as they should.',
-    example: "--log node.log --name-prefix ''",
+    example: '--log node.log',
     load: async () => (await import('./logs/dial-pressure.ts')).dialPressure,
   },
   {

@@ -70,7 +70,7 @@ export interface SocketFabric extends AsyncDisposable {
    * @throws WaitTimeoutError
    */
   agreement(limitMs?: number): Promise<void>
-  /** Stops all nodes. */
+  /** Stops all nodes, also those that are still starting. */
   close(): Promise<void>
 }
 
@@ -116,6 +116,7 @@ class RunningFabric implements SocketFabric {
   readonly #options: SocketFabricOptions
   readonly #topology: Topology
   readonly #places: readonly Place[]
+  readonly #starting = new Set<Promise<void>>()
   readonly #sockets = createSocketNetwork({ env: createRealEnv({ log: silentLog }) })
 
   constructor(options: SocketFabricOptions) {
@@ -170,7 +171,13 @@ class RunningFabric implements SocketFabric {
     return url
   }
 
-  async start(index: number): Promise<void> {
+  start(index: number): Promise<void> {
+    const started = this.#start(index).finally(() => this.#starting.delete(started))
+    this.#starting.add(started)
+    return started
+  }
+
+  async #start(index: number): Promise<void> {
     const at = this.#place(index)
     if (at.node !== undefined) throw new Error(`node ${index} is up already`)
     at.isCrashed = false
@@ -231,6 +238,7 @@ class RunningFabric implements SocketFabric {
   }
 
   async close(): Promise<void> {
+    await Promise.allSettled(this.#starting)
     for (const index of this.live.toReversed()) await this.stop(index)
   }
 

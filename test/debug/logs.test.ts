@@ -246,6 +246,21 @@ describe('a log', () => {
     })
   })
 
+  it.each(['analyze-peer-dial-diag', 'peer-dial-saturation-report'])(
+    'is counted whatever its nodes are called, or the tool says what it left out: %s',
+    async (tool) => {
+      const [log, empty] = [join(folder, `${tool}.log`), join(folder, `${tool}-empty.log`)]
+      const round = loop('due=2 selected=0 parallelism=2')
+      writeFileSync(log, round.replace(/name=\S+/, 'name=shop').replace(/targets=\d+/, 'targets=2'))
+      writeFileSync(empty, 'listening\n')
+      const said = async (...words: string[]) =>
+        (await mpreg(['debug', tool, '--log', ...words])).stdout
+      expect(await said(log)).toMatch(/^entries=1$/m)
+      expect(await said(log, '--min-targets', '3')).toContain('left out by --min-targets: 1\n')
+      expect(await said(empty)).toContain('MPREG_DEBUG_PEER_DIAL=1')
+    },
+  )
+
   it('gives lines, the verdict alone, or a report with the machine it was made on', async () => {
     const log = join(folder, 'loops.log')
     writeFileSync(log, `${loop('due=9 selected=0 parallelism=2')}\n`)

@@ -26,6 +26,20 @@ describe('the tools of the debug suite', () => {
     expect({ code, stderr }).toEqual({ code: 2, stderr: 'missing_log=none.log\n' })
   })
 
+  it('have a launcher for Python under each name', () => {
+    const launchers = readdirSync(folder).filter((name) => name.endsWith('.py'))
+    const names = debugTools.map(({ name }) => `${name.replaceAll('-', '_')}.py`)
+    expect(launchers.sort()).toEqual(names.sort())
+  })
+
+  it.each(['pytest_log_digest', 'pytest_log_digest.py', 'tools/debug/pytest_log_digest.py'])(
+    'answer to the name of their file: %s',
+    async (name) => {
+      const { code, stderr } = await mpreg(['debug', name, '--log', 'none.log'])
+      expect({ code, stderr }).toEqual({ code: 2, stderr: 'missing_log=none.log\n' })
+    },
+  )
+
   it('name a manifest that is missing', async () => {
     const { code, stderr, stdout } = await mpreg([
       'debug',

@@ -30,6 +30,8 @@ export async function withFabric<T>(
   } finally {
     // At once: each takes half a second for its goodbye.
     await Promise.all(fabric.live.map((index) => fabric.stop(index)))
+    // Nodes that were still starting would keep the process alive with their ports.
+    await fabric.close()
   }
 }
 

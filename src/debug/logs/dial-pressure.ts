@@ -3,10 +3,16 @@
  * parallel dials while many wait is pressure.
  */
 import { pairs, rounded } from '../report.ts'
-import { countOption, defineTool } from '../tool.ts'
+import { defineTool } from '../tool.ts'
 import { analysed } from './analyser.ts'
 import type { DiagnosticLine } from './diagnostic-line.ts'
-import { type LoopLine, loopLine } from './loop-line.ts'
+import type { LoopLine } from './loop-line.ts'
+import {
+  minTargetsOption,
+  type RoundCriteria,
+  RoundSelection,
+  selectionLines,
+} from './round-selection.ts'
 
 export const dialPressure = defineTool({
   options: {
@@ -14,10 +20,10 @@ export const dialPressure = defineTool({
     namePrefix: {
       kind: 'text',
       value: 'prefix',
-      help: 'only nodes whose name starts with this; "" for all',
-      default: 'AutoDiscover-Node-',
+      help: 'only nodes whose name starts with this',
+      default: '',
     },
-    minTargets: countOption('only rounds with at least this many candidates', 10, 0),
+    minTargets: minTargetsOption,
   },
   run: ({ log, ...selection }) => analysed(log, createDialPressure(selection), linesOf),
 })
@@ -28,10 +34,8 @@ const STARVING = { dueMin: 10, selectedMax: 2 }
 
 type DialPressure = ReturnType<ReturnType<typeof createDialPressure>['report']>
 
-export function createDialPressure(selection: {
-  readonly namePrefix: string
-  readonly minTargets: number
-}) {
+export function createDialPressure(criteria: RoundCriteria) {
+  const selection = new RoundSelection(criteria)
   const low = createSums()
   const byTargets = new Map<number, Sums>()
   const latest = new Map<string, LoopLine>()
@@ -44,13 +48,8 @@ export function createDialPressure(selection: {
 
   return {
     add(line: DiagnosticLine): void {
-      const round = loopLine(line)
-      if (
-        round === undefined ||
-        !round.name.startsWith(selection.namePrefix) ||
-        !(round.targets >= selection.minTargets)
-      )
-        return
+      const round = selection.select(line)
+      if (round === undefined) return
       const { connected_ratio: ratio, due, parallelism, selected, targets } = round
       // The last line of a log that is still written may be cut.
       if (Number.isNaN(parallelism)) return
@@ -68,6 +67,7 @@ export function createDialPressure(selection: {
     },
     report: () => ({
       entries,
+      left_out: selection.leftOut,
       max_targets: maxTargets,
       min_connected_ratio: entries === 0 ? 0 : minRatio,
       max_due: maxDue,
@@ -125,8 +125,10 @@ function createSums() {
 
 function linesOf(report: DialPressure): string[] {
   const { entries, latest_by_node: latest, low_connected: low, targets_summary: targets } = report
-  if (entries === 0) return ['entries=0']
+  const notes = selectionLines(entries, report.left_out)
+  if (entries === 0) return [...notes, 'entries=0']
   return [
+    ...notes,
     `entries=${entries}`,
     `max_targets=${report.max_targets}`,
     `min_connected_ratio=${report.min_connected_ratio}`,

@@ -5,12 +5,12 @@
 import { countOption, defineTool } from '../tool.ts'
 import { analysed } from './analyser.ts'
 import type { DiagnosticLine } from './diagnostic-line.ts'
-import { loopLine } from './loop-line.ts'
+import { minTargetsOption, RoundSelection, selectionLines } from './round-selection.ts'
 
 export const dialSaturation = defineTool({
   options: {
     log: { kind: 'text', value: 'file', help: 'log of one or more nodes', isRequired: true },
-    minTargets: countOption('only rounds with at least this many candidates', 20, 0),
+    minTargets: minTargetsOption,
     topNodes: countOption('nodes to list', 10, 1),
   },
   run: ({ log, ...selection }) =>
@@ -22,10 +22,11 @@ export const dialSaturation = defineTool({
 
 type DialSaturation = ReturnType<ReturnType<typeof createDialSaturation>['report']>
 
-export function createDialSaturation(selection: {
+export function createDialSaturation(options: {
   readonly minTargets: number
   readonly topNodes: number
 }) {
+  const selection = new RoundSelection(options)
   const nodes = new Map<string, number>()
   let entries = 0
   let active = 0
@@ -37,8 +38,8 @@ export function createDialSaturation(selection: {
 
   return {
     add(line: DiagnosticLine): void {
-      const round = loopLine(line)
-      if (round === undefined || !(round.targets >= selection.minTargets)) return
+      const round = selection.select(line)
+      if (round === undefined) return
       entries++
       if (round.selected > 0) active++
       if (round.due <= 0 || round.selected !== 0 || round.connected < round.desired_connected)
@@ -52,6 +53,7 @@ export function createDialSaturation(selection: {
     },
     report: () => ({
       entries,
+      left_out: selection.leftOut,
       // Rounds that dialled somebody.
       active_entries: active,
       saturated_entries: saturated,
@@ -63,13 +65,14 @@ export function createDialSaturation(selection: {
       top_saturated_nodes: [...nodes]
         .map(([name, count]) => ({ name, saturated_entries: count }))
         .sort((a, b) => b.saturated_entries - a.saturated_entries || (a.name < b.name ? -1 : 1))
-        .slice(0, selection.topNodes),
+        .slice(0, options.topNodes),
     }),
   }
 }
 
-function linesOf({ top_saturated_nodes: nodes, ...report }: DialSaturation): string[] {
+function linesOf({ left_out, top_saturated_nodes: nodes, ...report }: DialSaturation): string[] {
   return [
+    ...selectionLines(report.entries, left_out),
     'top_saturated_nodes:',
     ...nodes.map(({ name, saturated_entries: count }) => `  ${name} saturated_entries=${count}`),
     ...Object.entries(report).map(([name, value]) => `${name}=${value ?? 'none'}`),
