@@ -1,33 +1,65 @@
+/** The programs of the repository that are written in Python. */
 import path from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { createNode } from '../../src/index.ts'
+import type { SettingsInput } from '../../src/node/index.ts'
 import { startCommand } from '../support/run-mpreg.ts'
 
-it('the example in Python calls, publishes and consumes over TCP', async () => {
+const OUTPUT = [
+  'echo answers hello',
+  expect.stringMatching(/^unknown fails: Command not found/),
+  "event on orders.created {'order': 7}",
+  "bill for {'order': 7} at attempt 2",
+  'the job answers 199990000',
+  'the job is cancelled: not needed',
+  '',
+]
+
+async function startNode(settings: SettingsInput) {
   const node = await createNode({
-    listen: ['tcp://127.0.0.1:0'],
     enableDefaultQueue: true,
     monitoringEnabled: false,
     logLevel: 'ERROR',
+    ...settings,
   })
   await node.start()
   onTestFinished(() => node.stop())
-  const program = path.join(root, 'examples', 'python', 'client.py')
+  return node
+}
 
-  // -I and -S leave it the standard library only.
-  const python = startCommand('python3', ['-I', '-S', program, node.endpoints[1] as string])
+/** -I and -S leave the program the standard library only. */
+function python(program: string, args: readonly string[], env: Record<string, string> = {}) {
+  return startCommand('python3', ['-I', '-S', path.join(root, program), ...args], { env }).finished
+}
 
-  const { code, stderr, stdout } = await python.finished
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
-  expect(stdout.split('\n')).toEqual([
-    'echo answers hello',
-    expect.stringMatching(/^unknown fails: Command not found/),
-    "event on orders.created {'order': 7}",
-    "bill for {'order': 7} at attempt 2",
-    '',
-  ])
-  expect(await node.call('queue_info', 'bills')).toMatchObject({
-    statistics: { messages_acknowledged: 1 },
+describe('the example in Python', () => {
+  const example = (url: string, env: Record<string, string> = {}) =>
+    python('examples/python/client.py', [url], env)
+
+  it('calls, publishes, consumes and runs jobs over TCP', async () => {
+    const node = await startNode({ listen: ['tcp://127.0.0.1:0'] })
+    const { code, stderr, stdout } = await example(node.endpoints[1] as string)
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    expect(stdout.split('\n')).toEqual(OUTPUT)
+    expect(await node.call('queue_info', 'bills')).toMatchObject({
+      statistics: { messages_acknowledged: 1 },
+    })
   })
+
+  it('does the same over WebSocket with a token, and reports a wrong one', async () => {
+    const { url } = await startNode({ authTokens: { demo: 's3cret' } })
+    const { code, stderr, stdout } = await example(url, { MPREG_TOKEN: 's3cret' })
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    expect(stdout.split('\n')).toEqual(OUTPUT)
+    expect(await example(url, { MPREG_TOKEN: 'wrong' })).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('the node refused the connection: HTTP/1.1 401'),
+    })
+  })
+})
+
+it('a launcher in tools/debug runs its tool', async () => {
+  const { code, stderr } = await python('tools/debug/pytest_log_digest.py', ['--log', 'none.log'])
+  expect({ code, stderr }).toEqual({ code: 2, stderr: 'missing_log=none.log\n' })
 })
