@@ -45,7 +45,7 @@ export function connect<A extends Api = never>(
  */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
-  return connectWith(dialer(), await traced(named(connectOptions(target, second))))
+  return connectWith(dialer(), await traced(withDefaults(connectOptions(target, second))))
 }
 
 /**
@@ -70,13 +70,19 @@ export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
-  return connectClusterWith(dialer(), await traced(named(options)))
+  return connectClusterWith(dialer(), await traced(withDefaults(options)))
 }
 
-function named<O extends Pick<ClientOptions, 'program'>>(options: O): O {
-  return typeof options === 'object' && options !== null
-    ? { ...options, program: options.program ?? ownProgram() }
-    : options
+/** Adds the defaults that only a Node.js process can give. */
+function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program'>>(options: O): O {
+  if (typeof options !== 'object' || options === null) return options
+  return {
+    ...options,
+    program: options.program ?? ownProgram(),
+    // A node takes this variable as a JSON list, or with commas.
+    logDebugScopes:
+      options.logDebugScopes ?? process.env.MPREG_LOG_DEBUG_SCOPES?.match(/[\w.]+/g) ?? undefined,
+  }
 }
 
 /**

@@ -22,7 +22,7 @@ import {
 } from './options/option-values.ts'
 import { type FormatFlags, formatOption, printBody } from './output/body-output.ts'
 import { argumentOf, indentJson, jsonLine } from './output/json-output.ts'
-import { CommandFailure, UsageError } from './output/outcome.ts'
+import { CommandFailure, UsageError, verboseWanted } from './output/outcome.ts'
 import { printPeers } from './output/peer-table.ts'
 import { notice, remark } from './output/remark.ts'
 import { rpcFailureLines } from './output/rpc-failure.ts'
@@ -40,6 +40,7 @@ export interface ConnectionFlags {
   readonly url?: string
   readonly token?: string
   readonly apiKey?: string
+  readonly verbose?: boolean
 }
 
 export interface CallFlags extends ConnectionFlags {
@@ -197,6 +198,9 @@ export function connecting(command: Command): Command {
     )
     .option('--token <token>', 'bearer token, if the node requires one; default: MPREG_TOKEN')
     .option('--api-key <key>', 'API key, if the node requires one')
+    .hook('preAction', (self) => {
+      if (verboseWanted(self.optsWithGlobals())) self.setOptionValue('verbose', true)
+    })
 }
 
 export function timeoutOption(): Option {
@@ -217,13 +221,14 @@ export async function withClient(
     apiKey,
     token = apiKey === undefined ? environmentText('MPREG_TOKEN') : undefined,
     url = environmentText('MPREG_URL'),
+    verbose = false,
   }: ConnectionFlags,
   use: (client: Client) => Promise<void>,
   { isLasting = false }: { readonly isLasting?: boolean } = {},
 ): Promise<void> {
   if (url === undefined || url === '')
     throw new UsageError('Provide --url or set MPREG_URL: a node prints it when it starts.')
-  const credentials = { authToken: token, apiKey }
+  const shared = { authToken: token, apiKey, logDebugScopes: verbose ? ['mpreg'] : undefined }
   const urls = nodeUrls(url)
   const connectToFirst = (): Promise<Client> =>
     firstNode(url, (one) =>
@@ -231,14 +236,14 @@ export async function withClient(
         url: one,
         reconnect: isLasting,
         onState: isLasting ? sayWhenAway(one) : undefined,
-        ...credentials,
+        ...shared,
       }),
     )
   const connecting =
     isLasting && urls.length > 1
       ? // Commands that wait use only what both kinds of client have.
         // If no node answers, the attempts one by one say why.
-        connectCluster({ seeds: urls, preferredUrls: urls, ...credentials }).then(
+        connectCluster({ seeds: urls, preferredUrls: urls, ...shared }).then(
           (cluster) => cluster as unknown as Client,
           connectToFirst,
         )

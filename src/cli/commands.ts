@@ -274,6 +274,7 @@ export const topCommands: readonly TopCommand[] = [
       'route-trace': 'mpreg monitor route-trace --destination gamma',
       topology: 'mpreg monitor topology --format table',
       'topology-analysis': 'mpreg monitor topology-analysis',
+      'route-metrics': 'mpreg monitor route-metrics',
       'link-state': 'mpreg monitor link-state',
       'transport-endpoints': 'mpreg monitor transport-endpoints',
       persistence: 'mpreg monitor persistence',

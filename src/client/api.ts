@@ -90,6 +90,12 @@ export interface ClientOptions {
   /** Called at every change of the connection. */
   readonly onState?: ((state: ClientState, cause?: Error) => void) | undefined
   /**
+   * Writes the DEBUG lines of these scopes to the console: `client` for all, `client.api` for
+   * requests, `client.pubsub` for subscriptions, `cluster` for a cluster client's choice of nodes.
+   * Default in Node.js: `MPREG_LOG_DEBUG_SCOPES`. It has no effect together with `env`.
+   */
+  readonly logDebugScopes?: readonly string[] | undefined
+  /**
    * Clock, random numbers and log; tests pass virtual ones. By default warnings and errors go to
    * the console.
    */

@@ -32,6 +32,7 @@ const connection = {
   connectTimeoutMs: is.milliseconds,
   pendingMax: is.count,
   raiseRemoteFailures: is.flag,
+  logDebugScopes: is.texts,
   env: is.object,
   program: is.object,
   tracer: is.object,

@@ -4,7 +4,7 @@
  * described in api.ts.
  */
 import {
-  consoleLog,
+  consoleLogWith,
   createRealEnv,
   DeadlineQueue,
   type Env,
@@ -130,7 +130,7 @@ export class NodeClient extends ClientBase {
 
   constructor(dial: Dial, options: ClientOptions) {
     checkOptions('connect', options)
-    const env = options.env ?? createRealEnv({ log: consoleLog })
+    const env = options.env ?? createRealEnv({ log: consoleLogWith(options.logDebugScopes) })
     super(env, options)
     this.#options = options
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS
@@ -475,7 +475,7 @@ export class NodeClient extends ClientBase {
     }
     if (this.#callLog.debugOn)
       this.#callLog.debug(
-        `request ${pending.kind} u=${pending.u} ${pending.sent ? 'sent' : 'waits'} url=${this.#options.url}`,
+        `request ${pending.kind} u=${pending.u}${functionIn(pending.text)} ${pending.sent ? 'sent' : 'waits'} url=${this.#options.url}`,
       )
     if (!pending.sent) return
     pending.text = ''
@@ -629,4 +629,10 @@ export class NodeClient extends ClientBase {
       reconnects: Math.max(0, this.#connects - 1),
     }
   }
+}
+
+/** Names the first function of a request for the log, which must not show its arguments. */
+function functionIn(text: string): string {
+  const [, fun] = /^\{"role":"rpc.*?"fun":"([^"]*)"/.exec(text) ?? []
+  return fun === undefined ? '' : ` fun=${fun}`
 }

@@ -129,6 +129,7 @@ export { PathRouter } from './routing/graph/path-router.ts'
 export {
   type HeaderPlace,
   type HeaderRefusal,
+  mayLeaveCluster,
   nextHeaders,
   originHeaders,
 } from './routing/headers.ts'
@@ -142,6 +143,7 @@ export {
   type SystemMessage,
 } from './routing/message-router.ts'
 export type { LinkMetrics } from './routing/neighbor.ts'
+export type { DampenedRoute } from './routing/path-vector/flap-dampening.ts'
 export { isWithdrawal } from './routing/path-vector/ports.ts'
 export {
   type RefusalRecord as RouteRefusalRecord,
@@ -156,6 +158,5 @@ export { createFileKeyProvider, type KeyProvider } from './routing/security/key-
 export type { KeyExplanation } from './routing/security/key-registry.ts'
 export type { KeySnapshotStore } from './routing/security/ports.ts'
 export { RouteTrust, type RouteTrustSnapshot } from './routing/security/route-trust.ts'
-
 // sync
 export { Sync } from './sync/sync.ts'

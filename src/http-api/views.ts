@@ -32,6 +32,7 @@ import type {
   PersistenceStatus,
   Readiness,
   ResolverCacheStatus,
+  RouteStatisticsBody,
   RouteTraceBody,
   SummaryCacheStatus,
   SummaryExportStatus,
@@ -86,6 +87,7 @@ export interface MonitorViews {
   dns?(): DnsGatewayStatus
 
   routeTrace?(destination: string, avoid: readonly string[]): RouteTraceBody
+  routeMetrics?(): RouteStatisticsBody
   /** Undefined while link-state routing is off. */
   linkState?(): LinkStateBody | undefined
 

@@ -51,6 +51,7 @@ export interface SocketNetworkOptions {
 
 export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwork {
   const context = createTransportContext(options.env, options.limits)
+  const log = options.env.log.scope('core.transport.factory')
   const listeners = new Set<Listener>()
   const dialed = new Set<Connection>()
 
@@ -79,6 +80,9 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
 
     async dial(url: string, dialOptions: DialOptions = {}): Promise<Connection> {
       const target = parseDialUrl(url)
+      // The rest of the URL may hold a token.
+      if (log.debugOn)
+        log.debug(`dialling transport=${target.scheme} host=${target.host} port=${target.port}`)
       try {
         const connection =
           target.scheme === 'ws' || target.scheme === 'wss'

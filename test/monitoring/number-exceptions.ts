@@ -254,6 +254,22 @@ export const ELSEWHERE: readonly Elsewhere[] = [
     text: 'sends_refused_by_breaker',
   },
   {
+    names: on(
+      '/routing/metrics',
+      'route_metrics.',
+      'announcements_rejected',
+      'convergence_seconds_avg',
+      'convergence_seconds_max',
+      'hold_down_rejects',
+      'routes_purged',
+      'suppression_rejects',
+      'withdrawals_applied',
+      'withdrawals_received',
+    ),
+    file: 'src/fabric/routing/path-vector/route-table.test.ts',
+    text: 'suppression_rejects',
+  },
+  {
     names: [
       ...on(
         '/routing/link-state',

@@ -290,6 +290,14 @@ export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>>
     ...on('/routing/trace', 'trace.selected.', ...ROUTE),
     '/routing/trace trace.forwarding_plan.remaining_hops',
     ...on(
+      '/routing/metrics',
+      'route_metrics.',
+      'announcements_accepted',
+      'destinations_tracked',
+      'routes_active_total',
+      'routes_per_destination.elm',
+    ),
+    ...on(
       '/routing/link-state',
       'link_state.',
       'entries',

@@ -23,9 +23,23 @@ const expected = Object.keys(
   createLogScopes(...definitions.map(({ logScopes = {} }) => logScopes)).components,
 ).filter((scope) => scope !== 'mpreg')
 
+/** The levels at which each scope has logged. */
+class Heard {
+  readonly #levels = new Map<string, Set<string>>()
+
+  add({ level, scope }: { readonly level: string; readonly scope: string }): void {
+    this.#levels.set(scope, (this.#levels.get(scope) ?? new Set()).add(level))
+  }
+
+  has(scope: string, level?: string): boolean {
+    const levels = this.#levels.get(scope)
+    return levels !== undefined && (level === undefined || levels.has(level))
+  }
+}
+
 describe('log scopes at DEBUG', () => {
   it('show something of every component that exists', async () => {
-    const heard = new Set<string>()
+    const heard = new Heard()
     await Promise.all([
       nodesInVirtualTime(heard),
       nodeOnSockets(heard),
@@ -33,6 +47,9 @@ describe('log scopes at DEBUG', () => {
       groupOnDisk(heard),
     ])
     expect(expected.filter((scope) => !heard.has(scope))).toEqual([])
+    // Lines of other levels come without the scope too, so only DEBUG lines make it worth naming.
+    const named = expected.filter((scope) => GUIDE_SCOPES.includes(scope))
+    expect(named.filter((scope) => !heard.has(scope, 'DEBUG'))).toEqual([])
   })
 })
 
@@ -164,7 +181,7 @@ describe('the log of a running node', () => {
  * Two clusters with a bridge: calls, publications, a goodbye, a crash, and a node that stands
  * still.
  */
-async function nodesInVirtualTime(heard: Set<string>): Promise<void> {
+async function nodesInVirtualTime(heard: Heard): Promise<void> {
   const federation = await createFederation({
     nodes: { alpha: 2, beta: 2 },
     bridges: [['alpha', 'beta']],
@@ -182,7 +199,7 @@ async function nodesInVirtualTime(heard: Set<string>): Promise<void> {
   onTestFinished(() => fabric.close())
   const note = (): void => {
     for (let index = 0; index < fabric.size; index++)
-      for (const { scope } of fabric.records(index)) heard.add(scope)
+      for (const record of fabric.records(index)) heard.add(record)
   }
   await fabric.until(() => federation.routed() && fabric.converged(), 30_000)
   note()
@@ -215,7 +232,7 @@ async function nodesInVirtualTime(heard: Set<string>): Promise<void> {
   await hubInVirtualTime(heard)
 }
 
-async function hubInVirtualTime(heard: Set<string>): Promise<void> {
+async function hubInVirtualTime(heard: Heard): Promise<void> {
   using fabric = await createTestFabric({
     nodes: 2,
     seed: 1,
@@ -228,11 +245,11 @@ async function hubInVirtualTime(heard: Set<string>): Promise<void> {
   })
   await fabric.advance(1_000)
   await fabric.call(1, 'of.no.cluster').catch(() => {})
-  for (const index of [0, 1]) for (const { scope } of fabric.records(index)) heard.add(scope)
+  for (const index of [0, 1]) for (const record of fabric.records(index)) heard.add(record)
 }
 
 /** What needs sockets, threads or the real clock. */
-async function nodeOnSockets(heard: Set<string>): Promise<void> {
+async function nodeOnSockets(heard: Heard): Promise<void> {
   const node = await startNode(
     // Nothing listens at port 9: of the spans, none will be taken.
     {
@@ -245,7 +262,7 @@ async function nodeOnSockets(heard: Set<string>): Promise<void> {
       cacheCapacityMb: 8,
       autoDiscovery: { backends: [{ protocol: 'static_config', configPath: 'no-clusters.json' }] },
     },
-    (record) => heard.add((JSON.parse(record) as { scope: string }).scope),
+    (record) => heard.add(JSON.parse(record)),
   )
   node.register('later', { module: new URL('./fixtures/cpu.ts', import.meta.url), export: 'add' })
   await node.call('later', 1, 2).catch(() => {})
@@ -265,7 +282,7 @@ async function nodeOnSockets(heard: Set<string>): Promise<void> {
 }
 
 /** Two members of a coordination group. */
-async function groupOnDisk(heard: Set<string>): Promise<void> {
+async function groupOnDisk(heard: Heard): Promise<void> {
   const base = mkdtempSync(join(tmpdir(), 'mpreg-scopes-'))
   onTestFinished(() => rmSync(base, { recursive: true, force: true }))
   const urls = (await freePorts(2)).map((port) => `ws://127.0.0.1:${port}`)
@@ -284,7 +301,7 @@ async function groupOnDisk(heard: Set<string>): Promise<void> {
             persistenceConfig: { mode: 'sqlite', dataDir: join(base, `${index}`) },
           },
         },
-        (record) => heard.add((JSON.parse(record) as { scope: string }).scope),
+        (record) => heard.add(JSON.parse(record)),
       ),
     ),
   )
@@ -292,7 +309,7 @@ async function groupOnDisk(heard: Set<string>): Promise<void> {
 }
 
 /** The libraries of applications: clients, and adapters of transports. */
-async function clientsAndAdapters(heard: Set<string>): Promise<void> {
+async function clientsAndAdapters(heard: Heard): Promise<void> {
   const env = createRealEnv({ log: createScopeLog(heard).root })
   const { url } = await startNode({ monitoringEnabled: false })
   await using client = await connect({ url, env })
@@ -319,13 +336,13 @@ async function clientsAndAdapters(heard: Set<string>): Promise<void> {
   await adapter.stop()
 }
 
-function createScopeLog(heard: Set<string>): Log {
+function createScopeLog(heard: Heard): Log {
   return createLog({
     clock: { wall: () => 0, monotonic: () => 0 },
     level: 'DEBUG',
     debugScopes: [],
     format: 'json',
-    sink: (record) => heard.add((JSON.parse(record) as { scope: string }).scope),
+    sink: (record) => heard.add(JSON.parse(record)),
   })
 }
 

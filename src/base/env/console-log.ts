@@ -14,6 +14,25 @@ export const consoleLog: LogScope = {
   scope: () => consoleLog,
 }
 
+/**
+ * The same log, which also writes the DEBUG and INFO lines of the components whose scope starts
+ * with one of `scopes`. `mpreg` selects all. The lines go to standard error, apart from a program's
+ * own output.
+ */
+export function consoleLogWith(scopes: readonly string[] = [], scope = ''): LogScope {
+  if (scopes.length === 0) return consoleLog
+  const name = `mpreg.${scope}`
+  const debugOn = scopes.some(
+    (one) => one !== '' && (scope.startsWith(one) || name.startsWith(one)),
+  )
+  const write = (message: string): void => console.error(`${name}: ${message}`)
+  return {
+    ...consoleLog,
+    ...(debugOn && { debugOn, debug: write, info: write }),
+    scope: (inner) => consoleLogWith(scopes, inner),
+  }
+}
+
 function report(message: string, cause?: unknown): void {
   if (cause === undefined) console.error(`mpreg: ${message}`)
   else {

@@ -41,6 +41,11 @@ const plain: readonly (readonly [name: string, path: string, summary: string])[]
     'Show weak points of the topology, suggestions, and the state of their analysis.',
   ],
   [
+    'route-metrics',
+    '/routing/metrics',
+    'Show the counters of the route table: active routes, withdrawals, suppressions, convergence.',
+  ],
+  [
     'link-state',
     '/routing/link-state',
     'Show the link-state tables: mode, areas, accepted and rejected updates.',

@@ -37,7 +37,9 @@ export function declareReportCommands(report: Command): void {
     })
 
   reporting(report.command('export-lag'))
-    .description('Show how old the last change and the last export are.')
+    .description(
+      'Show how long ago the resolver heard of other nodes, and how old the last export is.',
+    )
     .action(async (flags: ReportFlags) => {
       const lag = objectAt(await bodyOf(monitorClient(flags), '/discovery/lag'), 'lag')
       const format = formatOf(flags)
@@ -95,8 +97,8 @@ function lagTable(lag: JsonObject): TableContent {
     rows: [
       ['Resolver Enabled', cell(lag.resolver_enabled)],
       ['Summary Export Enabled', cell(lag.summary_export_enabled)],
-      ['Delta Lag (s)', cell(lag.delta_lag_seconds)],
-      ['Summary Export Lag (s)', cell(lag.summary_export_lag_seconds)],
+      ['Delta Lag (s)', secondsCell(lag.delta_lag_seconds)],
+      ['Summary Export Lag (s)', secondsCell(lag.summary_export_lag_seconds)],
       ['Last Delta At', localTime(lag.last_delta_at)],
       ['Last Summary Export At', localTime(lag.last_summary_export_at)],
     ],
@@ -105,4 +107,8 @@ function lagTable(lag: JsonObject): TableContent {
 
 function cell(value: unknown): string {
   return value === null || value === undefined ? '-' : String(value)
+}
+
+function secondsCell(value: unknown): string {
+  return typeof value === 'number' ? value.toFixed(3) : cell(value)
 }

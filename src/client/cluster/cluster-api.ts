@@ -36,6 +36,7 @@ type NodeOptions = Pick<
   | 'connectTimeoutMs'
   | 'pendingMax'
   | 'raiseRemoteFailures'
+  | 'logDebugScopes'
   | 'env'
   | 'program'
   | 'tracer'

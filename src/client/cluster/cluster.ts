@@ -3,7 +3,7 @@
  * fails there. Its interface is in cluster-api.ts.
  */
 import {
-  consoleLog,
+  consoleLogWith,
   createRealEnv,
   describeThrown,
   type Env,
@@ -130,7 +130,7 @@ class ClusterNodesClient extends ClientBase {
   constructor(dial: Dial, options: ClusterClientOptions) {
     checkOptions('connectCluster', options)
     const { authToken, apiKey, tls, pendingMax, raiseRemoteFailures, tracer } = options
-    const env = options.env ?? createRealEnv({ log: consoleLog })
+    const env = options.env ?? createRealEnv({ log: consoleLogWith(options.logDebugScopes) })
     super(env, options)
     this.#env = env
     this.#log = env.log.scope('cluster')

@@ -432,6 +432,10 @@ export class Hubs {
   #checkLinks(): void {
     const watched = [...this.#missedHeartbeats.keys()]
     this.#deps.sendHeartbeat(watched)
+    if (this.#log.debugOn)
+      this.#log.debug(
+        `links checked role=${this.#options.role} links=${watched.length} uplinks=${this.#uplinks.join(',') || '-'} silent=${watched.filter((id) => this.#missedHeartbeats.get(id) !== 0).join(',') || '-'}`,
+      )
     for (const id of watched) {
       const missed = this.#missedHeartbeats.get(id) as number
       this.#missedHeartbeats.set(id, missed + 1)

@@ -358,6 +358,18 @@ export class Membership {
     member.proxied = true
   }
 
+  /**
+   * A node has announced itself through nodes that take no part in failure detection. If it did so
+   * after it had left, it runs again, and this node refutes the goodbye on its behalf: no link and
+   * no message of the node itself may ever arrive to do that.
+   * @param announcedAt Unix seconds
+   */
+  reportAnnounced(nodeId: string, announcedAt: number): void {
+    const member = this.#members.get(nodeId)
+    if (member?.state === 'left' && !member.linked && announcedAt > member.why.since)
+      this.#refuteFor(member, member.incarnation + 1)
+  }
+
   /** Evidence from outside that a node failed. It holds at once, unless the node can refute it. */
   reportFailed(nodeId: string, detail: string): void {
     if (nodeId === this.#nodeId) return

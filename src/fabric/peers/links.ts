@@ -281,6 +281,7 @@ export class LinkTable implements PeerSender {
       this.#log.error(`frame to ${nodeId} not sent: ${errorLine(error)}`, error)
     }
     peer.breaker.onFailure()
+    this.#logBreaker(peer, 'send_failed')
     peer.failed++
     this.#counters.sends_failed++
     return false
@@ -380,6 +381,7 @@ export class LinkTable implements PeerSender {
     } else if (kind === 'accepted') this.#acceptedCount++
     peer[kind] = link
     peer.breaker.reset()
+    this.#logBreaker(peer, 'new_link')
     return known === undefined
   }
 
@@ -401,6 +403,11 @@ export class LinkTable implements PeerSender {
     this.#peers.set(nodeId, peer)
     this.#listsChanged()
     return peer
+  }
+
+  #logBreaker({ breaker, nodeId }: PeerState, event: 'new_link' | 'send_failed'): void {
+    const log = this.#env.log.scope('core.transport.circuit_breaker')
+    if (log.debugOn) log.debug(`breaker ${nodeId} state=${breaker.state} event=${event}`)
   }
 
   #createBreaker(nodeId: string): CircuitBreaker {

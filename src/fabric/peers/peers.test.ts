@@ -1339,11 +1339,11 @@ describe('what clients are shown', () => {
       'ws://z:1 region',
     ])
     expect(scopes({ scope: 'region' })).toEqual([
+      'ws://b:1 zone',
       'ws://x:1 region',
-      'ws://y:1 global',
       'ws://z:1 region',
     ])
-    expect(scopes({ scope: 'global' })).toEqual(['ws://y:1 global'])
+    expect(scopes({ scope: 'global' })).toEqual(scopes({}))
     expect(scopes({})).toEqual([
       'ws://b:1 zone',
       'ws://x:1 region',
@@ -1425,6 +1425,7 @@ describe('what clients are shown', () => {
     a.peers.dialFailed(RAW, 'peer_reconcile')
     expect(a.peers.views.listPeers()).toMatchObject([{ status: 'disconnected' }])
     expect(a.diagnostics).toEqual([
+      `[DIAG_PEER_SNAPSHOT] node=${a.url} action=include peer=${RAW} peers=1`,
       `[DIAG_PEER_SNAPSHOT] node=${a.url} action=mark_disconnected_on_dial_failure peer=${RAW} context=peer_reconcile target_hint=2`,
     ])
     a.peers.dialFailed('ws://never-heard-of:1', 'peer_reconcile')

@@ -57,6 +57,8 @@ export class Peers {
     deps.catalog.observe((change) => {
       for (const { node_id: nodeId } of change.delta.nodes) configuredNames.heardOf(nodeId)
       core.directory.apply(change)
+      if (change.delta.nodes.length + change.delta.node_removals.length > 0)
+        this.views.reportChanges()
     })
   }
 
@@ -108,6 +110,8 @@ export class Peers {
   broadcastStatus(): number {
     const { deps, departures, env, links } = this.#core
     departures.prune()
+    // Verdicts of failure detection change the list without changing the catalog.
+    this.views.reportChanges()
     const now = env.clock.monotonic()
     const roundMs = now - this.#roundAtMs
     this.#roundAtMs = now

@@ -93,6 +93,8 @@ export class PeerViews {
   readonly #core: PeerCore
   readonly #self: NodeIdentity
   readonly #gossipIntervalSeconds: number
+  /** The peers as {@link reportChanges} last saw them; undefined while its channel is off. */
+  #reported: ReadonlySet<string> | undefined
 
   constructor(core: PeerCore) {
     this.#core = core
@@ -101,8 +103,8 @@ export class PeerViews {
   }
 
   /**
-   * `scope` is the least distance: `region` leaves out the own cluster, `global` all but other
-   * regions; `zone` lists the own cluster only.
+   * `scope` says how far to look: `zone` lists the own cluster, `region` adds the other clusters
+   * that are not known to be in another region, and `global` lists all.
    * @param isShown which functions the caller may see; default: all
    * @throws QueryError for an unknown scope
    */
@@ -114,9 +116,8 @@ export class PeerViews {
     if (asked === undefined) return []
     const ownRegion = this.#regionOf(this.ownNode())
     const peers = this.#listed(asked.cluster).map((entry) => this.#list(entry, ownRegion, isShown))
-    const scope = queryScope(request.scope)
-    if (scope === 'global') return peers.filter((peer) => peer.scope === 'global')
-    return scope === 'region' ? peers.filter((peer) => peer.scope !== 'zone') : peers
+    const isRegional = queryScope(request.scope) === 'region'
+    return isRegional ? peers.filter((peer) => peer.scope !== 'global') : peers
   }
 
   /** Node ids that `listPeers` would list. */
@@ -183,6 +184,31 @@ export class PeerViews {
     }
     const status = this.#statusOf(nodeId)
     return status && loadScore(status.active_clients, status.status, this.#isStale(status))
+  }
+
+  /**
+   * Writes a `peer_snapshot` line for each peer that has come or gone since the last call. The
+   * first call after the channel was switched on names all peers.
+   */
+  reportChanges(): void {
+    const { deps, directory } = this.#core
+    if (!deps.diagnostics.enabled('peer_snapshot')) {
+      this.#reported = undefined
+      return
+    }
+    const { nodeId } = this.#self
+    const before = this.#reported ?? new Set<string>()
+    const known = Array.from(directory.nodes(), ({ node_id }) => node_id)
+    const now = new Set(known.filter((id) => id !== nodeId && !this.#isGone(id)))
+    this.#reported = now
+    const report = (action: string, peer: string): void =>
+      deps.diagnostics.line(
+        'peer_snapshot',
+        `[DIAG_PEER_SNAPSHOT] node=${nodeId} action=${action} peer=${peer} peers=${now.size}`,
+      )
+    for (const id of now) if (!before.has(id)) report('include', id)
+    for (const id of before)
+      if (!now.has(id)) report(`exclude_${this.#whyGone(id) ?? 'unannounced'}`, id)
   }
 
   // Which nodes are shown

@@ -58,3 +58,16 @@ export function nextHeaders(
     source_cluster: inbound.source_cluster ?? clusterId,
   }
 }
+
+/**
+ * Whether the budget allows one more step from cluster to cluster. The planner counts such steps,
+ * so a shortcut to a linked node has to count them too, or it reaches clusters that routes report
+ * as too far away.
+ */
+export function mayLeaveCluster(
+  { clusterId, hopsMax }: HeaderPlace,
+  { federation_path: path, hop_budget: budget }: FabricHeaders,
+): boolean {
+  const steps = path.at(-1) === clusterId ? path.length : path.length + 1
+  return steps <= Math.min(budget ?? hopsMax, hopsMax)
+}

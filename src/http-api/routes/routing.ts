@@ -29,6 +29,15 @@ export function routingRoutes(context: MonitorContext): MonitorRoute[] {
         })
       },
     },
+    get(
+      '/routing/metrics',
+      'Active routes, withdrawals, suppressions and convergence times',
+      () => {
+        const metrics = views.routeMetrics?.()
+        if (metrics === undefined) throw new RequestRefusal(503, 'route metrics not available')
+        return answer(context, { route_metrics: metrics })
+      },
+    ),
     get('/routing/link-state', 'The link-state map: areas, entries and rejected updates', () => {
       const state = views.linkState?.()
       if (state === undefined) throw new RequestRefusal(503, 'link-state status not available')

@@ -5,7 +5,7 @@
  */
 
 import { isThenable } from '../../base/index.ts'
-import type { Plan, RouteCandidate } from '../../fabric/index.ts'
+import type { DampenedRoute, Plan, RouteCandidate } from '../../fabric/index.ts'
 import type { TopicExplanation, TopicNodeReason } from '../../pubsub/index.ts'
 import {
   commands,
@@ -77,11 +77,17 @@ function explainRoute(
   avoid: readonly string[],
 ): Explanation {
   const { env, refusals, settings } = host
-  const { candidates, forwarding_plan: plan, selected } = fabric.routing.explain(cluster, avoid)
+  const {
+    candidates,
+    dampened,
+    forwarding_plan: plan,
+    selected,
+  } = fabric.routing.explain(cluster, avoid)
   const { next_peer_url: next } = plan
   const refused = refusals.of('announcement', cluster)
   const isOwn = cluster === settings.clusterId
-  const isKnown = isOwn || candidates.length > 0 || refused.length > 0 || plan.reason === 'ok'
+  const isKnown =
+    isOwn || candidates.length + refused.length + dampened.length > 0 || plan.reason === 'ok'
   const known = isKnown ? undefined : knownClusters(fabric, settings.clusterId)
   if (known?.includes(cluster) === false) return unknownCluster(nodeId, cluster, known, next)
   const { reason, verdict } = isOwn
@@ -92,7 +98,7 @@ function explainRoute(
     kind: 'route',
     name: cluster,
     verdict,
-    reason,
+    reason: [reason, ...dampened.map(dampeningText)].join('; '),
     since: verdict === 'no_way' && failed.length > 0 ? Math.min(...failed) : null,
     candidates: inOrderOfChoice([
       ...candidates.map((route) => routeCandidate(route, selected, plan)),
@@ -108,6 +114,12 @@ function explainRoute(
       next === null ? 'mpreg doctor' : commands.explainPeer(next),
     ],
   }
+}
+
+function dampeningText({ advertiser, reason, remaining_seconds }: DampenedRoute): string {
+  const state =
+    reason === 'suppressed' ? 'was lost too often, and is suppressed' : 'was lost, and is held down'
+  return `the route through ${advertiser} ${state} for another ${Math.ceil(remaining_seconds)} s (fabric_route_stability)`
 }
 
 /** What becomes of a message for another cluster. */
@@ -148,6 +160,9 @@ function routeCandidate(
     if (filter === 'expired') return { code: filter, text: 'has expired' }
     if (filter !== null) return { code: filter, text: 'crosses a cluster that is to be avoided' }
     if (isUsed) return { code: 'chosen', text: `has the best score, ${score}` }
+    const tried = plan.steps.find(({ step }) => step === 'path_vector')
+    if (route === selected && tried !== undefined && tried.outcome !== 'chosen')
+      return { code: tried.outcome, text: STEP_TEXTS[tried.outcome] ?? tried.outcome }
     return whySkipped(route, selected, way)
   }
 }

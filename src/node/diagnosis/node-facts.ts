@@ -296,6 +296,7 @@ function linkFacts(
   return {
     direction: link === undefined ? null : directionOf(link),
     connected_since: link === undefined ? null : (history?.last_established_at ?? null),
+    ...(link?.extensions.length === 0 && { is_python: true }),
     reconnects_10m: history?.reconnects_10m ?? 0,
     crash_restarts_at: history?.crash_restarts_at ?? [],
     goodbye_restarts_at: history?.goodbye_restarts_at ?? [],

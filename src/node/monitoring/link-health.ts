@@ -5,9 +5,7 @@ import { type ConnectionHealth, EndpointHealth } from '../../transport/index.ts'
 
 export type LinkHealth = ReturnType<typeof createLinkHealth>
 
-/**
- * Endpoints without a link that are still shown, so that one who comes and goes keeps its count.
- */
+/** Endpoints without a link that are remembered, so that a peer that returns keeps its counts. */
 const CLOSED_KEPT_MAX = 100
 
 export function createLinkHealth(clock: Clock) {
@@ -48,9 +46,12 @@ export function createLinkHealth(clock: Clock) {
     used(nodeId: string, durationMs: number, ok: boolean) {
       endpoints.get(nodeId)?.link?.record(ok, durationMs)
     },
+    /** Covers linked peers only: an endpoint without a connection would look healthy for ever. */
     snapshots: () =>
       Object.fromEntries(
-        [...endpoints].map(([id, { health }]) => [id, transportHealthSnapshot(health.snapshot())]),
+        [...endpoints]
+          .filter(([, { link }]) => link !== undefined)
+          .map(([id, { health }]) => [id, transportHealthSnapshot(health.snapshot())]),
       ),
   }
 }

@@ -88,7 +88,13 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     ...(discovery && discoveryViews(discovery)),
     ...(systems.paths as Partial<MonitorViews>),
 
-    routeTrace: (destination, avoid) => fabric.routing.explain(destination, avoid),
+    routeTrace: (destination, avoid) => ({
+      ...fabric.routing.explain(destination, avoid),
+      refused_announcements: fabric.routing
+        .refusedAnnouncements(destination)
+        .map(({ count, detail, last_at, reason }) => ({ reason, detail, count, last_at })),
+    }),
+    routeMetrics: () => fabric.routing.routes.table.statistics(),
     linkState: () => fabric.routing.linkState?.status(),
     explain: {
       ...explain,

@@ -2,6 +2,7 @@
  * Where the calls of this node run, once it knows other nodes. Until it has joined the fabric, they
  * run here.
  */
+import { type LogScope, printable } from '../../base/index.ts'
 import type { Catalog, Dialing, Sync } from '../../fabric/index.ts'
 import type {
   Caller,
@@ -22,14 +23,18 @@ export interface FabricFunctions {
   readonly removed: RemovedFunctions
   readonly dialing: Pick<Dialing, 'unreached'>
   readonly sync: Pick<Sync, 'barrier'>
+  /** Whether this node leaves the functions of other clusters to hubs. */
+  readonly usesHubs: boolean
 }
 
 export class FabricPlacement implements RemotePlacement {
   readonly #sources: Omit<RefusalSources, 'removed'>
+  readonly #log: LogScope
   #fabric: FabricFunctions | undefined
 
-  constructor(sources: Omit<RefusalSources, 'removed'>) {
+  constructor(sources: Omit<RefusalSources, 'removed'>, log: LogScope) {
     this.#sources = sources
+    this.#log = log.scope('fabric.router')
   }
 
   /** Undefined before the node has joined. */
@@ -51,7 +56,26 @@ export class FabricPlacement implements RemotePlacement {
 
   notFound(explanation: NotFoundExplanation, selector: Selector): void {
     recordNotFound(explanation, selector, { ...this.#sources, removed: this.#fabric?.removed })
+    if (this.#log.debugOn)
+      this.#log.debug(
+        printable(`no function for ${selectorText(selector)}: ${explanation.summary}`, LINE_MAX),
+      )
   }
+
+  /** Whether another node has a function of this name, or had one that this node remembers. */
+  knowsName(name: string): boolean {
+    if (this.#fabric === undefined) return false
+    const { catalog, removed } = this.#fabric
+    return catalog.functionsNamed(name).length > 0 || removed.lastOf(name) !== undefined
+  }
+}
+
+/** The most characters of a log line about a call, whose texts come from a client. */
+const LINE_MAX = 2_000
+
+function selectorText(selector: Selector): string {
+  const { constraintText, fun, functionId, resources, targetCluster } = selector
+  return `${fun} function_id=${functionId ?? '-'} version_constraint=${constraintText ?? '-'} locs=${resources.join(',') || '-'} target_cluster=${targetCluster ?? '-'}`
 }
 
 const LOCAL = { kind: 'local' } as const

@@ -2,7 +2,13 @@
  * Requests as clients send them. Nodes of other clusters can send them, too, in `rpc` frames on
  * their links: for those, the rules for calls over the fabric hold.
  */
-import type { Executor, Following, RequestSource } from '../../rpc/index.ts'
+import {
+  type Executor,
+  type Following,
+  type FunctionNames,
+  type RequestSource,
+  resolveAliases,
+} from '../../rpc/index.ts'
 import { encodeRpcError, RPC_CODES, type RpcRequest } from '../../wire/index.ts'
 import type { Admission } from './admission.ts'
 
@@ -14,23 +20,32 @@ export class AdmittedRequests
   readonly #executor: Executor
   readonly #clusterId: string
   readonly #admission: Pick<Admission, 'requestRefusal'>
+  readonly #names: FunctionNames
 
-  constructor(executor: Executor, clusterId: string, admission: Pick<Admission, 'requestRefusal'>) {
+  constructor(
+    executor: Executor,
+    clusterId: string,
+    admission: Pick<Admission, 'requestRefusal'>,
+    names: FunctionNames,
+  ) {
+    this.#names = names
     this.#executor = executor
     this.#clusterId = clusterId
     this.#admission = admission
   }
 
-  execute(request: RpcRequest, source: RequestSource, respond: Respond): void {
+  execute(given: RpcRequest, source: RequestSource, respond: Respond): void {
+    const request = resolveAliases(given, this.#names)
     if (this.#admits(request, source, respond)) this.#executor.execute(request, source, respond)
   }
 
   follow(
-    request: RpcRequest,
+    given: RpcRequest,
     source: RequestSource,
     respond: Respond,
     following: Following,
   ): (reason: string) => void {
+    const request = resolveAliases(given, this.#names)
     if (this.#admits(request, source, respond))
       return this.#executor.follow(request, source, respond, following)
     following.onEnd()

@@ -162,7 +162,12 @@ export class Listeners {
 
   async #listen(options: ListenOptions, accept: (connection: Connection) => void): Promise<void> {
     const { env, network } = this.#deps
-    const listener = await network.listen(options, accept)
+    const log = env.log.scope('core.transport.adapter')
+    const listener = await network.listen(options, (connection) => {
+      if (log.debugOn)
+        log.debug(`connection accepted protocol=${options.protocol} remote=${connection.remote}`)
+      accept(connection)
+    })
     this.#listeners.push(listener)
     const { host, protocol } = options
     endpointRegistry.record({ connectionType: 'client', protocol, host, port: listener.port })

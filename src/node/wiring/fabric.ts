@@ -489,6 +489,11 @@ export class Fabric {
       if (state === 'failed') routing.connectionLost(id, cluster)
       else if (previous === 'failed') routing.connected(id, cluster)
     })
+    // The catalog takes no entries of a process during the grace period after its goodbye.
+    catalog.observe(({ delta, source }) => {
+      if (source.kind !== 'gossip') return
+      for (const node of delta.nodes) membership.reportAnnounced(node.node_id, node.advertised_at)
+    })
     // A node that left in good order is not looked for, however that became known.
     catalog.observe(({ delta, source }) => {
       if (delta.nodes.length > 0) dialing.learned(delta.nodes.map(({ node_id }) => node_id))

@@ -7,6 +7,7 @@ import { Visibility } from '../../authorization/index.ts'
 import type { Env, Tracer } from '../../base/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../fabric/index.ts'
 import { type Exchange, type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
+import type { FunctionNames } from '../../rpc/index.ts'
 import { type Absence, type CallMiddleware, Executor, Registry } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { journalsOf, type NodeStorage, StorageError } from '../../storage/index.ts'
@@ -79,6 +80,8 @@ export class NodeHost {
   readonly meters: Meters | undefined
   readonly sessionRecords: SessionRecords
   readonly placement: FabricPlacement
+  /** Decides whether a dotted name in a client's request is an alias. */
+  readonly functionNames: FunctionNames
   /** What callers are told of functions that no node has. */
   readonly absence: Absence
   readonly registry: Registry
@@ -133,7 +136,7 @@ export class NodeHost {
       meters: this.meters,
     })
     const { policy } = this.visibility
-    this.placement = new FabricPlacement({ refusals, foreign, policy })
+    this.placement = new FabricPlacement({ refusals, foreign, policy }, env.log)
     const { placement, visibility } = this
     this.absence = createNotFoundReasons({ refusals, foreign, visibility, definitions, placement })
     this.registry = new Registry({
@@ -143,6 +146,10 @@ export class NodeHost {
       log: env.log.scope('core.rpc_registry'),
       ...this.absence,
     })
+    this.functionNames = {
+      has: (name) => this.registry.has(name) || placement.knowsName(name),
+      isComplete: () => placement.fabric?.usesHubs !== true,
+    }
     this.publications = new Publications({
       env,
       settings,

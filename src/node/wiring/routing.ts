@@ -6,6 +6,7 @@ import type { Cancel, LogScope } from '../../base/index.ts'
 import {
   type Catalog,
   creatorOf,
+  type DampenedRoute,
   type Gossip,
   type Hubs,
   isWithdrawal,
@@ -25,6 +26,7 @@ import {
   RouteTrust,
 } from '../../fabric/index.ts'
 import type { RoutingSettings, Settings } from '../../settings/index.ts'
+import type { Refusal } from '../../telemetry/index.ts'
 import { createEd25519 } from '../../wire/index.ts'
 import { NeighborGraph } from './neighbor-graph.ts'
 import { NeighborLinks } from './neighbor-links.ts'
@@ -53,6 +55,8 @@ export interface RouteTrace extends RouteExplanation {
     LinkStateStatus,
     'mode' | 'area' | 'allowed_areas' | 'area_mismatch_rejects'
   >
+  /** Routes that are kept out of the table because they were lost a moment ago, or too often. */
+  readonly dampened: readonly DampenedRoute[]
   readonly forwarding_plan: Plan
 }
 
@@ -135,8 +139,25 @@ export class Routing {
     return {
       ...this.routes.table.explainSelection(destination, avoid),
       ...(this.#linkState && { link_state_hint: this.#linkState.hint() }),
+      dampened: this.routes.table.dampened(destination),
       forwarding_plan: this.#planner.preview({ targetCluster: destination, visited: avoid }),
     }
+  }
+
+  /**
+   * The refused announcements that may explain why a route is missing, the latest first. A wrong
+   * signature is recorded for its advertiser and not for each destination, so those of all
+   * advertisers are included while there is no route.
+   */
+  refusedAnnouncements(destination: string): readonly Refusal[] {
+    const isMissing = this.routes.table.select(destination) === undefined
+    return this.#deps.host.refusals
+      .list()
+      .filter(
+        ({ kind, reason, subject }) =>
+          kind === 'announcement' &&
+          (subject === destination || (isMissing && reason === 'signature')),
+      )
   }
 
   /** The keys by which routes of other clusters are believed; undefined without a registry. */

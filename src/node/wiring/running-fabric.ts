@@ -90,7 +90,11 @@ export class RunningFabric {
     this.silentLinks = new SilentLinks(env, fabric)
     this.remote = new RemoteCalls(host, fabric)
     const { remote, removed } = this
-    host.join({ placements: remote.placements, catalog, removed, dialing, sync }, remote.pubsub)
+    const usesHubs = fabric.hubs?.role === 'leaf'
+    host.join(
+      { placements: remote.placements, catalog, removed, dialing, sync, usesHubs },
+      remote.pubsub,
+    )
     const { ofSubscription } = this.offers
     exchange.observe({
       added: (subscription) => fabric.announcer.offer('topics', ofSubscription(subscription)),
@@ -101,7 +105,12 @@ export class RunningFabric {
         fabric.announcer.changed(kind)
       peers.broadcastStatus()
     })
-    this.#requests = new AdmittedRequests(host.executor, clusterId, remote.admission)
+    this.#requests = new AdmittedRequests(
+      host.executor,
+      clusterId,
+      remote.admission,
+      host.functionNames,
+    )
     const joinedSystems = this.#joinSystems()
     const stopLinks = peers.events.observe(({ node_url: id, type }) =>
       joinedSystems.linked(id, type !== 'connection_lost'),

@@ -200,9 +200,17 @@ export function endedHeaders(headers: FabricHeaders, span: TraceSpan): FabricHea
   return { ...headers, metadata: withTraceContext(headers.metadata, span.context) }
 }
 
-/** The nodes that a message came by, for the log. */
-export function pathText({ routing_path: path }: FabricHeaders): string {
-  return path.join('>')
+/** The nodes and clusters that a message came by, under the names of its headers, for the log. */
+export function pathText({ federation_path, routing_path }: FabricHeaders): string {
+  return `routing_path=${routing_path.join('>')} federation_path=${federation_path.join('>')}`
+}
+
+/**
+ * Whether a routine step of a call is logged. Nodes keep asking each other for their problems, and
+ * those calls would bury the ones that the operator is looking for.
+ */
+export function isWorthLogging(command: string): boolean {
+  return command !== 'node_problems'
 }
 
 export function failure(error: RawJson): Outcome {

@@ -11,8 +11,9 @@
  * The parts: outgoing-calls.ts has the calls that begin here, incoming-requests.ts those that run
  * here, replies.ts the answers, bundles.ts what travels together.
  */
+
 import type { Env, LogScope, Tracer } from '../../base/index.ts'
-import { type HeaderRefusal, nextHeaders, type Plan } from '../../fabric/index.ts'
+import { type HeaderRefusal, mayLeaveCluster, nextHeaders, type Plan } from '../../fabric/index.ts'
 import {
   type BundleScan,
   type CallBundle,
@@ -44,6 +45,7 @@ import {
   failure,
   failureOf,
   glanceAt,
+  isWorthLogging,
   passedOn,
   pathText,
   type RequestGlance,
@@ -325,7 +327,8 @@ export class Forwarder {
     const isNeighbour =
       targetNode !== null &&
       links.isConnected(targetNode) &&
-      !headers.routing_path.includes(targetNode)
+      !headers.routing_path.includes(targetNode) &&
+      mayLeaveCluster(this.#parts.place, headers)
     const hop = isNeighbour ? targetNode : plan.next_peer_url
     if (hop === null) {
       const error = forwardFailed(command, targetCluster, plan.reason)
@@ -364,9 +367,9 @@ export class Forwarder {
       return this.#replies.reply(inbound, request, failure(errorValue({ error, command })))
     }
     const isSent = links.send(hop, passedOn(message, headers, scan))
-    if (this.#log.debugOn)
+    if (this.#log.debugOn && isWorthLogging(command))
       this.#log.debug(
-        `request ${requestId} ${command} ${isSent ? 'passed on' : 'not passed on'} next=${hop} path=${pathText(inbound)}`,
+        `request ${requestId} ${command} ${isSent ? 'passed on' : 'not passed on'} next=${hop} ${pathText(inbound)}`,
       )
     if (isSent) this.#counts.relayed++
     else this.#replies.reply(inbound, request, failure(errorValue(notFound(command))))

@@ -22,6 +22,7 @@ import {
   errorValue,
   failure,
   failureOf,
+  isWorthLogging,
   type Outcome,
   pathText,
 } from './fabric-calls.ts'
@@ -105,10 +106,8 @@ export class IncomingRequests {
     if (fn === undefined || executor.isStopping) return false
     this.#remembered.add(requestId)
     this.#counts.requests_executed++
-    if (this.#log.debugOn)
-      this.#log.debug(
-        `request ${requestId} ${command} runs here from=${from} path=${pathText(headers)}`,
-      )
+    if (this.#log.debugOn && isWorthLogging(command))
+      this.#log.debug(`request ${requestId} ${command} runs here from=${from} ${pathText(headers)}`)
     const context = observer.tracer && traceContextIn(headers.metadata)
     const span = context && executeSpan(observer.tracer as Tracer, context, request)
     let isFinished = false

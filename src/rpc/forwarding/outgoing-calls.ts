@@ -42,6 +42,7 @@ import {
   bundleFrame,
   ENVELOPE_BYTES,
   errorValue,
+  isWorthLogging,
   messageOf,
   NO_CLUSTERS,
   NO_METADATA,
@@ -239,7 +240,7 @@ export class OutgoingCalls {
     call.hop = hop
     call.isIndirect = call.plan === undefined && hop !== call.target
     call.callerMember = this.#callers.memberFor(running.caller)
-    if (this.#log.debugOn)
+    if (this.#log.debugOn && isWorthLogging(command.fun))
       this.#log.debug(
         `call ${command.fun} id=${call.requestId} of=${running.requestId} target=${call.target} cluster=${call.cluster} next=${hop}`,
       )

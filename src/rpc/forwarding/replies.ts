@@ -47,7 +47,7 @@ export class Replies {
     this.#counts.requests_refused++
     if (this.#log.debugOn)
       this.#log.debug(
-        `request ${request.request_id} refused path=${pathText(headers)} ${JSON.stringify(error)}`,
+        `request ${request.request_id} refused ${pathText(headers)} ${JSON.stringify(error)}`,
       )
     this.reply(headers, request, failure(errorValue(error)))
   }

@@ -141,6 +141,10 @@ export class Registry {
     return removed
   }
 
+  has(name: string): boolean {
+    return this.#byName.has(name)
+  }
+
   find(selector: Selector): RegisteredFunction | undefined {
     const versions = this.#byName.get(selector.fun)
     if (versions === undefined) return undefined

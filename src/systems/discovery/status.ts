@@ -71,11 +71,13 @@ export function discoveryStatus(
       const { last_delta_at: deltaAt = null, last_seed_at: seedAt = null } =
         streams.resolver?.snapshot().stats ?? {}
       const { last_export_at: exportAt } = streams.exporter.snapshot()
+      const lagSeconds = streams.resolver?.source.lagSeconds()
       return {
         generated_at: now,
         resolver_enabled: settings.discoveryResolverMode,
         summary_export_enabled: settings.discoverySummaryExportEnabled,
-        ...(deltaAt !== null && { last_delta_at: deltaAt, delta_lag_seconds: now - deltaAt }),
+        ...(deltaAt !== null && { last_delta_at: deltaAt }),
+        ...(lagSeconds !== undefined && { delta_lag_seconds: lagSeconds }),
         ...(seedAt !== null && { last_seed_at: seedAt }),
         ...(exportAt !== undefined && {
           last_summary_export_at: exportAt,

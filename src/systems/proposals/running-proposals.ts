@@ -331,6 +331,8 @@ export class RunningProposals implements System<NodeProposals> {
     }
     const { proposal_id: id } = frame
     this.#ballots.set(id, ballot)
+    if (this.#log.debugOn)
+      this.#log.debug(`voting opened proposal=${id} key=${frame.state_key} seconds=${seconds}`)
     const cancel = timers.after(seconds * 1000, () => this.#end(ballot, 'timeout'))
     this.#deadlines.set(id, cancel)
     for (const [voter, vote] of this.#earlyVotes.get(id) ?? []) this.#count(ballot, voter, vote)

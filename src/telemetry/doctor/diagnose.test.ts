@@ -295,6 +295,14 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     finds: ['critical peer_refused a a'],
   },
+  'a Python node that is dialled, and whose own dials lack a credential': {
+    facts: refusingPython('::ffff:10.0.0.7'),
+    finds: [expect.stringMatching(/^warning peer_refused /)],
+  },
+  'a Python node, and a program without a credential on another machine': {
+    facts: refusingPython('10.0.0.8'),
+    finds: [],
+  },
   'a configured peer not reached yet': {
     facts: seeing(samplePeer('b', { ...neverLinked, dial: dial({}) }), { uptime_seconds: 3 }),
     finds: [],
@@ -1534,3 +1542,11 @@ describe('whom to ask next', () => {
     ])
   })
 })
+
+/** A node that has dialled a Python node at 10.0.0.7, and keeps refusing an address. */
+function refusingPython(address: string) {
+  const peer = samplePeer('ws://10.0.0.7:7000')
+  const link = peer.link && { ...peer.link, direction: 'dialed' as const, is_python: true }
+  const refused = { kind: 'connection', subject: address, reason: 'credential_missing' } as const
+  return seeing({ ...peer, link }, { refusals: [refusal({ ...refused, ...asked(3) })] })
+}

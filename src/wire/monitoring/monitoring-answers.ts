@@ -165,6 +165,7 @@ export const monitoringAnswers = {
     avoid_clusters: list(text),
     trace: parts.routeTrace,
   }),
+  '/routing/metrics': answer({ route_metrics: parts.routeStatistics }),
   '/routing/link-state': answer({ link_state: linkStateBody }),
 
   '/explain/function': explanationAnswer,

@@ -90,10 +90,34 @@ export const routeTrace = record({
   selected: nullable(routeTraceCandidate),
   /** Only where link-state routing runs. */
   link_state_hint: optional(record(linkStateHint)),
+  /** Neighbours whose routes to the cluster are held down or suppressed, and for how long. */
+  dampened: optional(list(record({ advertiser: text, reason: text, remaining_seconds: amount }))),
+  /** Announcements that did not become candidates, the latest first. */
+  refused_announcements: optional(
+    list(record({ reason: text, detail: text, count, last_at: time })),
+  ),
   /** What is done with a message for that cluster. */
   forwarding_plan: optional(FreeObject),
 })
 export type RouteTraceBody = ReadOnly<typeof routeTrace>
+
+/** What a node reports of its routes as `route_metrics` in its STATUS. */
+export const routeStatistics = record({
+  announcements_accepted: count,
+  announcements_rejected: count,
+  withdrawals_received: count,
+  withdrawals_applied: count,
+  hold_down_rejects: count,
+  suppression_rejects: count,
+  routes_purged: count,
+  rejection_reasons: mapOf(count),
+  routes_active_total: count,
+  destinations_tracked: count,
+  routes_per_destination: mapOf(count),
+  convergence_seconds_avg: amount,
+  convergence_seconds_max: amount,
+})
+export type RouteStatisticsBody = ReadOnly<typeof routeStatistics>
 
 export const transportEndpoints = record({
   /** 0 before the first assignment. */

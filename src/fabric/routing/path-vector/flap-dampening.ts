@@ -26,6 +26,14 @@ export const DEFAULT_ROUTE_STABILITY: RouteStability = {
   suppressionWindowSeconds: 0,
 }
 
+/** A neighbour whose announcements of a destination are refused for now. */
+export interface DampenedRoute {
+  readonly advertiser: string
+  readonly reason: 'hold_down' | 'suppressed'
+  /** How long it takes until neither protection applies, unless the route is lost again. */
+  readonly remaining_seconds: number
+}
+
 interface Pair {
   heldUntilMs: number
   suppressedUntilMs: number
@@ -58,6 +66,17 @@ export class FlapDampening {
     this.#endSuppression(pair, nowMs)
     if (nowMs < pair.heldUntilMs) return 'hold_down'
     return nowMs < pair.suppressedUntilMs ? 'suppressed' : undefined
+  }
+
+  /** The advertisers whose routes to a destination are not accepted now. */
+  dampened(destination: string, nowMs: number): DampenedRoute[] {
+    return [...this.#byAdvertiser].flatMap(([advertiser, pairs]): DampenedRoute[] => {
+      const { heldUntilMs = 0, suppressedUntilMs = 0 } = pairs.get(destination) ?? {}
+      const untilMs = Math.max(heldUntilMs, suppressedUntilMs)
+      if (untilMs === 0 || nowMs >= untilMs) return []
+      const reason = nowMs < suppressedUntilMs ? 'suppressed' : 'hold_down'
+      return [{ advertiser, reason, remaining_seconds: (untilMs - nowMs) / 1000 }]
+    })
   }
 
   /**

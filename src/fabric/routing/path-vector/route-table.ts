@@ -15,7 +15,7 @@ import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../../
 import type { LinkMetrics } from '../neighbor.ts'
 import { DESTINATIONS_MAX, LIFETIME_TTLS_MAX, ROUTES_PER_DESTINATION_MAX } from './constants.ts'
 import { DestinationQuota } from './destination-quota.ts'
-import { FlapDampening, type RouteStability } from './flap-dampening.ts'
+import { type DampenedRoute, FlapDampening, type RouteStability } from './flap-dampening.ts'
 import type { RouteChange, RouteChangeReason } from './ports.ts'
 import { crosses, hasSameNextHop, isExpired, peerOf, type Route, samePath } from './route.ts'
 import {
@@ -260,6 +260,10 @@ export class RouteTable {
   explainSelection(destination: string, avoid: readonly string[] = NONE): RouteExplanation {
     const routes = this.#entries.get(destination)?.routes ?? []
     return explainSelection(destination, avoid, routes, this.#policy, this.#deps.clock)
+  }
+
+  dampened(destination: string): readonly DampenedRoute[] {
+    return this.#dampening.dampened(destination, this.#deps.clock.monotonic())
   }
 
   destinations(): IterableIterator<string> {

@@ -5,8 +5,10 @@
  * They go to other processes over local sockets, not over the links of the fabric: a call arrives
  * there as the client sent it, with its caller, and its answer goes back unread.
  */
+
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
+import { resolveAliases } from '../../../rpc/index.ts'
 import { errorLine } from '../../../wire/index.ts'
 import type { NodeHost } from '../../wiring/node-host.ts'
 import { filesOf } from '../machine-files.ts'
@@ -69,7 +71,10 @@ export class MachineCalls {
     )
     this.#journal = journal
     const scheduler = new CallScheduler({
-      executor,
+      executor: {
+        execute: (request, source, respond) =>
+          executor.execute(resolveAliases(request, host.functionNames), source, respond),
+      },
       journal,
       costs: new CallCosts((fun) => this.#mayMove(fun)),
       links: this.#outgoing,

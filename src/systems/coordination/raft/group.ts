@@ -2,6 +2,7 @@
  * Runs a member: gives it time and messages, stores and sends what it says, applies what is
  * committed, and answers those who wait for it.
  */
+import type { LogScope } from '../../../base/index.ts'
 import { type Cancel, type DeadlineHandle, DeadlineQueue, type Env } from '../../../base/index.ts'
 import { OutcomeUnknownError } from '../../../wire/index.ts'
 import { NotLeaderError, SupersededError } from '../errors.ts'
@@ -70,6 +71,7 @@ export class Group<Result> {
   readonly member: Member
   appliedIndex: number
   readonly #deps: GroupDeps<Result> & GroupEvents
+  readonly #log: LogScope
   readonly #deadlines: DeadlineQueue<Waiter<Result>>
   /** By the index of their entry. */
   readonly #writes = new Map<number, Waiter<Result>>()
@@ -100,6 +102,7 @@ export class Group<Result> {
 
   constructor(deps: GroupDeps<Result> & GroupEvents, stored: StoredMember) {
     this.#deps = deps
+    this.#log = deps.env.log.scope('raft.impl')
     const { env, machine, observe, refused, timing } = deps
     const isMixed = refused !== undefined
     this.member = new Member(
@@ -253,9 +256,16 @@ export class Group<Result> {
     if (member.role !== 'leader' && this.#reads.size > 0) this.#refuseReads()
     if (isChanged || this.#leader !== member.leader) {
       this.#leader = member.leader
+      this.#logProgress()
       this.#deps.changed()
     }
     this.#wakeAt(member.wakeMs(this.#now))
+  }
+
+  #logProgress(): void {
+    if (!this.#log.debugOn) return
+    const { commitIndex, leader, role, term } = this.member
+    this.#log.debug(`role=${role} term=${term} leader=${leader ?? '-'} commit_index=${commitIndex}`)
   }
 
   #apply(): boolean {

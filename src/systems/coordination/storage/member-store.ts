@@ -149,6 +149,10 @@ export class MemberStore {
           : { index: snapshot.index, term: snapshot.term, members: snapshot.members },
     }
     const bounds = await this.#writeLog(entries.map(this.#form.textOf), position)
+    if (this.#report.debugOn)
+      this.#report.debug(
+        `stored term=${term} voted_for=${votedFor ?? '-'} from=${from ?? '-'} entries=${entries.length}`,
+      )
     if (snapshot === undefined) return
     if (this.#report.debugOn) this.#report.debug(`snapshot stored index=${snapshot.index}`)
     if (before.snapshot !== null) await snapshots.remove(before.snapshot.index)

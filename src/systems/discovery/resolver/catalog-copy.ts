@@ -37,13 +37,15 @@ interface Happened<C> {
   readonly counts?: C
 }
 
+type FollowedCatalog = Pick<Catalog, 'announced' | 'beatAgeMs' | 'each' | 'isVersioned'>
+
 const NEVER = { at: null } as const
 
 export class CatalogCopy implements CatalogSource {
   readonly isCopy = true
   readonly #namespaces: readonly string[]
   readonly #clock: Pick<Clock, 'wall'>
-  readonly #fabric: Pick<Catalog, 'announced' | 'each' | 'isVersioned'>
+  readonly #fabric: FollowedCatalog
   readonly #nodeId: string
   readonly #tables = Object.fromEntries(
     CATALOG_KINDS.map((kind) => [kind, new Map<string, CatalogEntry>()]),
@@ -60,7 +62,7 @@ export class CatalogCopy implements CatalogSource {
   constructor(
     clock: Pick<Clock, 'wall'>,
     nodeId: string,
-    fabric: Pick<Catalog, 'announced' | 'each' | 'isVersioned'>,
+    fabric: FollowedCatalog,
     namespaces: readonly string[],
   ) {
     this.#clock = clock
@@ -154,6 +156,20 @@ export class CatalogCopy implements CatalogSource {
   /** An entry as answers show it: stamped with the latest sign of life of its node. */
   announced<E extends CatalogEntry>(entry: E): E {
     return this.#fabric.announced(entry)
+  }
+
+  /**
+   * Seconds since the copy was last known to be current; undefined if it never was. A heartbeat of
+   * another node counts like a delta, because it confirms that the node's entries have not changed.
+   */
+  lagSeconds(): number | undefined {
+    const { at } = this.#lastDelta
+    let lag = at === null ? Number.POSITIVE_INFINITY : this.#clock.wall() - at
+    for (const id of this.#tables.nodes.keys()) {
+      const ageMs = id === this.#nodeId ? undefined : this.#fabric.beatAgeMs(id)
+      if (ageMs !== undefined) lag = Math.min(lag, ageMs / 1000)
+    }
+    return Number.isFinite(lag) ? lag : undefined
   }
 
   snapshot() {

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { functionSample, N1, N2, nodeSample } from '../../../../test/support/summary-samples.ts'
 import { createVirtualEnv } from '../../../base/index.ts'
 import { type AnyEntry, createCatalog, draftDelta } from '../../../fabric/index.ts'
@@ -47,6 +47,16 @@ const fn = (...asked: Parameters<typeof functionSample>): AnyEntry => ({
   entry: functionSample(...asked),
 })
 const node = (id: string): AnyEntry => ({ kind: 'nodes', entry: nodeSample(id) })
+
+it('the lag of a resolver counts from the latest delta or heartbeat of another node', async () => {
+  const { add, catalog, env, resolver } = setUp({ discoveryResolverPruneIntervalSeconds: 0 })
+  expect(resolver.source.lagSeconds()).toBeUndefined()
+  add(node(SELF), node(N1))
+  await env.advance(20_000)
+  expect(resolver.source.lagSeconds()).toBe(20)
+  vi.spyOn(catalog, 'beatAgeMs').mockImplementation((id) => (id === SELF ? 0 : 3_000))
+  expect(resolver.source.lagSeconds()).toBe(3)
+})
 
 describe('a resolver', () => {
   it('fills from deltas alone when it is not seeded', () => {

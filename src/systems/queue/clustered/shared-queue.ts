@@ -33,6 +33,7 @@ import { fingerprintOf } from '../core/deduplication.ts'
 import { QueueMessageTooLargeError, SharedQueueError } from '../core/errors.ts'
 import { deliverAtOnce } from '../core/fire-and-forget.ts'
 import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
+import { logStep } from '../core/message-log.ts'
 import { fitting } from '../core/message-size.ts'
 import type {
   DurableCalls,
@@ -205,14 +206,14 @@ export class SharedQueue implements Queue {
   }
 
   async receive(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
-    const { counts, name, receivers } = this.#state
+    const { name, receivers } = this.#state
     checkCount(name, 'max', request.max)
     checkSeconds(name, 'waitSeconds', request.waitSeconds)
     if (this.#state.isClosed) return []
     const callsBefore = this.#serveCalls
     const wasHeld = this.#state.isHeld
     const messages = wasHeld ? [] : await this.#receive(request)
-    counts.messages_received += messages.length
+    this.#countReceived(messages)
     const mayWait = (request.waitSeconds ?? 0) > 0 && !this.#state.isClosed
     // If the node was taken out of service meanwhile, the consumer may ask another one.
     if (messages.length > 0 || this.#state.isHeld !== wasHeld || !mayWait) return messages
@@ -492,6 +493,7 @@ export class SharedQueue implements Queue {
     counts.messages_sent++
     this.#waiting++
     observer?.sent(this.name, message)
+    logStep(this.#state, 'accepted', id)
     if (options.delay_seconds === 0) this.changed()
     return sendResult(env.clock, id, null, clusterIds)
   }
@@ -580,11 +582,11 @@ export class SharedQueue implements Queue {
 
   /** @returns false: there is nothing for it now */
   async #serveReceiver(receiver: Receiver): Promise<boolean> {
-    const { counts, receivers } = this.#state
+    const { receivers } = this.#state
     try {
       const messages = await this.#receive(receiver.request)
       if (messages.length === 0) return false
-      if (receivers.answer(receiver, messages)) counts.messages_received += messages.length
+      if (receivers.answer(receiver, messages)) this.#countReceived(messages)
       else await this.#giveBack(messages)
     } catch (error) {
       if (!(error instanceof QueueMessageTooLargeError)) throw error
@@ -593,10 +595,16 @@ export class SharedQueue implements Queue {
     return true
   }
 
+  #countReceived(messages: readonly ReceivedQueueMessage[]): void {
+    this.#state.counts.messages_received += messages.length
+    for (const { message_id: id } of messages) logStep(this.#state, 'delivered', id)
+  }
+
   #push(message: ReceivedQueueMessage): boolean {
     const targets = this.#state.subscriptions.targets(message.topic)
     if (targets.length === 0) return false
     this.#state.counts.messages_received += targets.length
+    logStep(this.#state, 'delivered', message.message_id)
     this.#pushed.push(message, targets)
     return true
   }
@@ -700,6 +708,7 @@ export class SharedQueue implements Queue {
       counts.messages_acknowledged++
       outcomes.complete(ms)
       observer?.acknowledged(this.name, { message_id: claim.id }, ms)
+      logStep(this.#state, 'acknowledged', claim.id)
       return true
     })
   }

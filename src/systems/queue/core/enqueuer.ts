@@ -26,6 +26,7 @@ import { deliverAtOnce } from './fire-and-forget.ts'
 import { IdempotentSends } from './idempotent-sends.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
+import { logStep } from './message-log.ts'
 import type { PendingMessages } from './pending-messages.ts'
 import { QUEUE_FULL } from './queue-state.ts'
 import { sendResult } from './send-result.ts'
@@ -289,6 +290,7 @@ export class Enqueuer {
     const { delay_seconds: delay } = message.options
     counts.messages_sent++
     observer?.sent(name, message)
+    logStep(this.#state, 'accepted', message.message_id)
     this.#enter(message, added, delay)
     return sendResult(env.clock, message.message_id, null, clusterIds)
   }

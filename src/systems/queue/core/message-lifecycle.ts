@@ -8,6 +8,7 @@
  *
  * When it is delivered, and to whom, is decided by delivery-rounds.ts.
  */
+
 import { DeadlineQueue, isThenable } from '../../../base/index.ts'
 import {
   type DeadLetterReason,
@@ -17,6 +18,7 @@ import {
 } from '../../../wire/index.ts'
 import { errorOf, isConsumerFailure, letterOf, SUBSCRIBER_GONE, TIMED_OUT } from './dead-letters.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
+import { logStep } from './message-log.ts'
 import type { PendingMessages } from './pending-messages.ts'
 import type { ReceiveRequest } from './receivers.ts'
 import { type Delivery, deliveriesTo, StoredMessage } from './stored-message.ts'
@@ -133,6 +135,7 @@ export class MessageLifecycle {
     stored.deliveries = [{ subscriber, subscription: undefined, consumer, outcome: 'open' }]
     this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
     this.#state.counts.messages_received++
+    this.#logDelivery(stored)
     return { ...stored.message, attempt: stored.attempt }
   }
 
@@ -261,6 +264,7 @@ export class MessageLifecycle {
     const consumer = stored.deliveries[0]?.consumer
     if (consumer !== undefined) consumer.acknowledgedMs = nowMs
     observer?.acknowledged(name, stored.message, ms)
+    logStep(this.#state, 'acknowledged', stored.message.message_id)
     if (!this.#state.isClosed) this.#pending.end(stored)
   }
 

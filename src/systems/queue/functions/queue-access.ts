@@ -191,7 +191,7 @@ export class QueueAccess {
       throw new QueueUnreachableError(
         queue,
         node,
-        `it offers no ${call.fun}; start it with --enable-queue, in this release`,
+        `it offers no ${call.fun}. A Python node only takes sends; start any other with --enable-queue, in this release`,
       )
     }
     const answer = await fabric.callNode(entry, { kwargs }, call)

@@ -350,6 +350,10 @@ export class LocalQueues {
     this.restore()
     if (this.#isClosed) return this.#refused('the node is stopping')
     const queue = this.#queues.get(name) ?? this.#autoCreated(name)
+    if (this.#log.debugOn)
+      this.#log.debug(
+        `send queue=${name} topic=${topic} guarantee=${guarantee} exists=${queue !== undefined}`,
+      )
     if (queue === undefined) return this.#refused(`Queue ${name} does not exist`)
     const json = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
     return isBlocking

@@ -63,10 +63,14 @@ export function compareClaims(a: Announced, b: Announced): number {
   return a.node_id < b.node_id ? -1 : Number(a.node_id > b.node_id)
 }
 
-/** As {@link compareClaims} for any two queues; 0: neither is preferred. */
+/**
+ * As {@link compareClaims} for any two queues; 0: neither is preferred. A queue of unknown origin,
+ * such as one that a Python node creates under a name in use, loses against any other.
+ */
 export function compareOwners(a: Announced, b: Announced): number {
   if (a.cluster_id !== b.cluster_id) return 0
-  return claimOf(a) === undefined || claimOf(b) === undefined ? 0 : compareClaims(a, b)
+  if (claimOf(a) !== undefined && claimOf(b) !== undefined) return compareClaims(a, b)
+  return Number(isOfUnknownOrigin(a)) - Number(isOfUnknownOrigin(b))
 }
 
 /** The queue of the cluster among queues of one name and cluster; undefined: none has a claim. */

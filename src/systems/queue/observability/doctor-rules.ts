@@ -149,9 +149,12 @@ export const queueRules = [
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
-      ...(queue.lost_consumers ?? []).map(
-        ({ consumer, node: at }) =>
-          `${nodes[0]}: consumer ${consumerName({ consumer })} at ${at} used to take them`,
+      // Several consumers of one program have the same name here.
+      ...new Set(
+        (queue.lost_consumers ?? []).map(
+          ({ consumer, node: at }) =>
+            `${nodes[0]}: consumer ${consumerName({ consumer })} at ${at} used to take them`,
+        ),
       ),
     ],
     remedy: ({ queue: { dead_letters: dead, name } }) =>

@@ -83,6 +83,8 @@ const link = record({
   /** Null while there is no link. */
   direction: orNull(word<'dialed' | 'accepted' | 'both'>()),
   connected_since: orNull(time),
+  /** Set while the linked node announces no extension, as only the Python implementation does. */
+  is_python: optional(flag),
   /**
    * Times in the last 10 minutes that the link to the same process broke without a word and was
    * made again.

@@ -72,6 +72,40 @@ export const nodeRefused = rule({
   causes: ({ node }) => [`peer:${node}`],
 })
 
+/**
+ * A Python node can be dialled, but it sends its calls over a link of its own, for which it has no
+ * credential. It does not name itself either, so the rule goes by the address.
+ */
+export const pythonNodeRefused = rule({
+  code: 'peer_refused',
+  find: (exam: Examination) =>
+    exam.refusals('connection').flatMap((refused) => {
+      const { count, detail, reason, subject: address } = refused.refusal
+      if (reason !== 'credential_missing' || count < ASKED_TIMES || NODE_REFUSAL.test(detail))
+        return []
+      return refused.by.peers
+        .filter(({ link }) => link?.is_python === true && link.direction === 'dialed')
+        .filter(({ node_id }) => mayBeAt(node_id, address))
+        .map(({ node_id: node }) => ({ ...refused, node }))
+    }),
+  severity: 'warning',
+  summary: ({ by, node }) =>
+    `Node ${by.node_id} demands a credential that the Python node ${node} cannot show, so calls from that node time out.`,
+  subjects: ({ by, node }) => [subjects.node(by.node_id), subjects.node(node)],
+  evidence: (refused) => [refusalLine(refused)],
+  remedy: ({ by }) =>
+    `Connect the Python programs that make calls to ${by.node_id} directly, with auth_token. The functions of the Python node can still be called.`,
+  command: ({ node }) => commands.explainPeer(node),
+  since: ({ refusal }) => refusal.first_at,
+})
+
+/** A host name may stand for any address. */
+function mayBeAt(nodeId: string, address: string): boolean {
+  const host = URL.parse(nodeId)?.hostname.replace(/^\[|\]$/g, '') ?? ''
+  const isAddress = /^[\d.]+$|:/.test(host)
+  return !isAddress || address === host || address === `::ffff:${host}`
+}
+
 /** The detail of a refusal at the door, where a node was refused. */
 export function nodeRefusal(
   { name, url }: { readonly name: string; readonly url: string },

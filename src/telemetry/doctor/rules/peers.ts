@@ -4,7 +4,7 @@
 
 import type { Rule } from '../rule.ts'
 import { certificateExpired, certificateExpiring } from './certificates.ts'
-import { credentialRefused, nodeRefused, peerRefused } from './credentials.ts'
+import { credentialRefused, nodeRefused, peerRefused, pythonNodeRefused } from './credentials.ts'
 import { linkMissing, linkSilent, seedUnreachable } from './dials.ts'
 import { functionTaken, queueAway, serviceAway } from './lost-queues-and-services.ts'
 import { monitoringUnreachable } from './monitoring.ts'
@@ -29,6 +29,7 @@ export const peerRules: readonly Rule[] = [
   linkSilent,
   peerRefused,
   nodeRefused,
+  pythonNodeRefused,
   nameShared,
   releasesMixed,
 ]

@@ -33,6 +33,8 @@ const STALLS_KEPT = 32
  * these many, and at each that comes late.
  */
 const TICKS_PER_READING = 4
+/** The DEBUG log shows every late tick, and one in so many of the others. */
+const TICKS_PER_LINE = 10
 /** Ticks later than this, ms, show that the machine is busy. */
 const LATE_MS = 5
 /**
@@ -90,6 +92,8 @@ export function createStallWatch(
     if (ms > LATE_MS || ticks % TICKS_PER_READING === 0) waitedMs = cpuWaitMs()
     delays[ticks % delaysKept] = lateMs
     ticks++
+    if (log.debugOn && (ms > LATE_MS || ticks % TICKS_PER_LINE === 1))
+      log.debug(`timer fired late_ms=${Math.round(ms)} interval_ms=${tickMs}`)
     if (ms < STALL_NOTED_MS) return
     const waited =
       waitedMs === undefined || waitedBeforeMs === undefined
