@@ -1,6 +1,6 @@
 /**
- * The plugin for Fastify: a node that starts and closes with the instance, and serves clients on
- * its port.
+ * The Fastify plugin. It runs a node that starts and stops with the Fastify instance, and serves
+ * clients on that instance's port.
  *
  * @example
  * const app = fastify()
@@ -23,7 +23,8 @@ import {
 export type FastifyMpregOptions = HostedNodeOptions
 
 /**
- * Gives `app.mpreg` the type of your node, with its systems and its interface.
+ * Augment this interface to give `app.mpreg` the type of your node, including its systems and its
+ * API.
  *
  * @example
  * declare module 'mpreg/fastify' {
@@ -45,14 +46,15 @@ async function plugin(app: FastifyInstance, options: FastifyMpregOptions): Promi
   const attachOptions = { ...attachOptionsOf(options), closeServer: () => app.close() }
   serveInFastify(app, node.attach(app.server, attachOptions))
   app.decorate<unknown>('mpreg', node)
-  // Fastify closes its server first, and the plugins that were registered before this one last.
+  // The node stops after Fastify has closed its server, and before it closes the plugins that were
+  // registered earlier.
   app.addHook('onClose', () => node.stop())
   await startUnlessRunning(node)
 }
 
 export const fastifyMpreg: FastifyPluginAsync<FastifyMpregOptions> = Object.assign(plugin, {
-  // What the package fastify-plugin sets: the decoration belongs to the parent, and other plugins
-  // can depend on the name.
+  // These are the symbols that the fastify-plugin package sets. They make the decoration visible on
+  // the parent instance, and let other plugins depend on this one by name.
   [Symbol.for('skip-override')]: true,
   [Symbol.for('plugin-meta')]: { name: 'mpreg', fastify: '5.x' },
 })

@@ -1,8 +1,8 @@
 /**
- * MPREG: RPC, events, queues and cache over one fabric of nodes.
+ * MPREG: RPC, events, queues and a cache over one fabric of nodes.
  *
- * `createNode` runs a node in this process; `connect` talks to one from anywhere. The client alone,
- * which also runs in browsers, is `mpreg/client`.
+ * `createNode` runs a node in this process, and `connect` connects to a node anywhere. To use only
+ * the client, which also runs in browsers, import `mpreg/client`.
  */
 
 export * from './client-node.ts'

@@ -1,11 +1,13 @@
 /**
- * The ledger: transactions, blocks and votes that nobody can change unnoticed, in the format of the
- * Python implementation.
+ * The ledger: tamper-evident transactions, blocks and votes, in the format of the Python
+ * implementation.
  *
- * @example const signer = createSigner(generateKeyPair().private_key) await using ledger = await
- *   openLedger('shipping.sqlite', createChain({ id: 'shipping' })) const sent = createTransaction({
- *   sender: 'oak', receiver: 'elm', data: { crates: 12 } }) await ledger.append('oak',
- *   [signTransaction(sent, signer)]) // resolves when the block is on disk
+ * @example
+ * const signer = createSigner(generateKeyPair().private_key)
+ * await using ledger = await openLedger('shipping.sqlite', createChain({ id: 'shipping' }))
+ * const sent = createTransaction({ sender: 'oak', receiver: 'elm', data: { crates: 12 } })
+ * // Resolves when the block is on disk.
+ * await ledger.append('oak', [signTransaction(sent, signer)])
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import './platform/node-version.ts'
@@ -72,12 +74,13 @@ export { StorageError } from './storage/index.ts'
 export * from './systems/ledger/index.ts'
 export { float, RawJson } from './wire/index.ts'
 
-/** Where time and ids come from; default: this machine. */
+/** The source of timestamps and ids. It defaults to this host's clock and random numbers. */
 type World = Pick<Env, 'clock' | 'random'>
 
 /**
- * A hash for a list of bytes, and proofs that one is in it.
- * @throws MerkleTreeError
+ * Creates a Merkle tree, which gives one hash for a list of byte arrays and proofs that an element
+ * is in the list.
+ * @throws {MerkleTreeError} If a leaf looks like the padding of the tree.
  */
 export function createMerkleTree(leaves: readonly Uint8Array[] = []): MerkleTree {
   return new MerkleTree(sha256, leaves)
@@ -87,39 +90,42 @@ export function generateKeyPair(env?: World): KeyPair {
   return newKeyPair(env ?? world())
 }
 
-/** @throws TransactionError */
+/**
+ * Creates an unsigned transaction.
+ * @throws {TransactionError} If `init` is invalid.
+ */
 export function createTransaction(init: TransactionInit, env?: World): Transaction {
   return newTransaction(env ?? world(), init)
 }
 
 /**
- * The first block of a chain.
- * @throws BlockError
+ * Creates the first block of a chain.
+ * @throws {BlockError} If `init` is invalid.
  */
 export function createGenesis(init: GenesisInit, env?: World): Block {
   return newGenesis(env ?? world(), init)
 }
 
 /**
- * The block after `previous`.
- * @throws BlockError
+ * Creates the block that follows `previous`.
+ * @throws {BlockError} If `init` is invalid.
  */
 export function nextBlock(previous: Block, init: NextBlockInit, env?: World): Block {
   return newNextBlock(env ?? world(), previous, init)
 }
 
 /**
- * A chain of one block.
- * @throws ChainError, BlockError
+ * Creates a chain that has only its genesis block.
+ * @throws {ChainError | BlockError} If `init` is invalid.
  */
 export function createChain(init: Partial<ChainInit> = {}, env?: World): Chain {
   return newChain(env ?? world(), init)
 }
 
 /**
- * Reads a chain of any implementation, as JSON text or what that was parsed to, and checks all of
- * it.
- * @throws ChainError, BlockError
+ * Reads a chain written by any implementation, given as JSON text or as the parsed value, and
+ * validates all of it.
+ * @throws {ChainError | BlockError} If the chain or one of its blocks is invalid.
  */
 export function decodeChain(given: unknown, rules?: ChainRules, env?: World): Chain {
   return readChain(given, (env ?? world()).clock.wall(), rules)
@@ -130,9 +136,11 @@ export interface StoredLedger extends Ledger, AsyncDisposable {
 }
 
 /**
- * A ledger in a SQLite file, which Python programs can open too. If the file has a chain with the
- * id of `chain`, the ledger goes on with that one.
- * @throws ChainError, BlockError, StorageError (by way of the promise)
+ * Opens a ledger in a SQLite file, which the Python implementation can open too. If the file
+ * already holds a chain with the same id as `chain`, the ledger continues that stored chain.
+ *
+ * Rejects with `ChainError` or `BlockError` if the chain is invalid, and with `StorageError` if the
+ * file cannot be used.
  */
 export async function openLedger(path: string, chain: Chain, env?: World): Promise<StoredLedger> {
   const rows = await openChainFile({ path })
@@ -146,8 +154,10 @@ export async function openLedger(path: string, chain: Chain, env?: World): Promi
 }
 
 /**
- * Checks a chain in a file, which is not changed.
- * @throws ChainError, BlockError, StorageError (by way of the promise)
+ * Verifies a chain in a file, without changing the file.
+ *
+ * Rejects with `ChainError` or `BlockError` if the chain is invalid, and with `StorageError` if the
+ * file cannot be read.
  */
 export async function verifyLedger(
   path: string,
@@ -162,16 +172,17 @@ export async function verifyLedger(
 }
 
 /**
- * An organisation that votes, and has each step on its chain.
- * @throws DaoError
+ * Creates a DAO: an organisation whose members vote, and which records each step on its chain.
+ * @throws {DaoError} If `init` is invalid.
  */
 export function createDao(init: DaoInit, env?: World): Dao {
   return newDao(env ?? world(), init)
 }
 
 /**
- * @param given what `daoJson` printed, or what that was parsed to.
- * @throws DaoError, ChainError, BlockError
+ * Restores a DAO from its JSON form.
+ * @param given The output of `daoJson`, as text or as the parsed value.
+ * @throws {DaoError | ChainError | BlockError} If the DAO, its chain or a block is invalid.
  */
 export function decodeDao(
   given: unknown,
@@ -182,9 +193,10 @@ export function decodeDao(
 }
 
 /**
- * An organisation as a chain records it, so that everybody can count the votes.
- * @param init as it was created.
- * @throws DaoError
+ * Rebuilds a DAO from the steps that a chain records, so that any reader of the chain can count the
+ * votes.
+ * @param init The values with which the DAO was created.
+ * @throws {DaoError} If the recorded steps cannot be replayed.
  */
 export function replayDao(
   chain: Chain,
@@ -194,17 +206,17 @@ export function replayDao(
   return replayStoredDao(env ?? world(), chain, init)
 }
 
-/** An organisation that votes on a ledger others write to as well. */
+/** Runs a DAO on a shared ledger, which other writers also append to. */
 export function createGovernance(ledger: Ledger, dao: Dao, env?: Env): Governance {
   return newGovernance({ env: env ?? world(), ledger }, dao)
 }
 
-/** A queue that has on record what it takes and where it sends it. */
+/** Creates a queue that records in a ledger which messages it accepts and where it sends them. */
 export function createLedgerQueue(init?: LedgerQueueInit, env?: Env): LedgerQueue {
   return newLedgerQueue(env ?? world(), init)
 }
 
-/** Queues of several hubs, joined. */
+/** Creates a bridge that connects the ledger-backed queues of several hubs. */
 export function createQueueBridge(options?: BridgeOptions, env?: Env): QueueBridge {
   return newQueueBridge(env ?? world(), options)
 }

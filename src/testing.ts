@@ -1,6 +1,6 @@
 /**
- * Fabrics for tests: real nodes and clients in the process of the test, in virtual time over a
- * modelled network or on the sockets of this machine.
+ * Fabrics for tests. They run real nodes and clients in the test's own process, either in virtual
+ * time on a simulated network or on this host's real sockets.
  *
  * @example
  * using fabric = await createTestFabric({ nodes: 3, seed: 1 })
@@ -8,11 +8,16 @@
  * await fabric.until(() => fabric.converged(), 10_000)
  * await fabric.call(0, 'add', 1, 2)     // 3, answered by node 2
  * fabric.partition([0], [1, 2])
- * await fabric.advance(30_000)          // thirty seconds pass at once
+ * await fabric.advance(30_000)          // thirty seconds pass instantly
  *
- * @example await using fabric = await createSocketFabric({ nodes: line(3), prepare: (node, index)
- *   => node.register(`at.${index}`, () => index) }) await fabric.agreement() await
- *   fabric.node(0).call('at.2') // 2, by way of node 1 await fabric.crash(1)
+ * @example
+ * await using fabric = await createSocketFabric({
+ *   nodes: line(3),
+ *   prepare: (node, index) => node.register(`at.${index}`, () => index),
+ * })
+ * await fabric.agreement()
+ * await fabric.node(0).call('at.2')     // 2, routed through node 1
+ * await fabric.crash(1)
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
@@ -87,11 +92,14 @@ export {
 export type TestFabric = Fabric<Client>
 
 export interface TestFabricOptions extends Omit<FabricOptions, 'nodes'> {
-  /** Number of nodes, or how they are arranged. */
+  /** The number of nodes, or a topology that describes how they are arranged. */
   readonly nodes: number | Topology
 }
 
-/** With the types of a contract, which the nodes check at run time. */
+/**
+ * Creates a simulated fabric that takes its types from a contract, which the nodes also validate at
+ * run time.
+ */
 export function createTestFabric<
   A extends Contract,
   Q extends Flag,
@@ -103,7 +111,7 @@ export function createTestFabric<
 >(
   options: TestOptions<SettingsWith<Q, C, L, P, M, R>> & { readonly contract: A },
 ): Promise<TypedTestFabric<A, SwitchedOn<Q, C, L, P, M, R>>>
-/** Its nodes have the systems that the settings switch on. */
+/** Creates a simulated fabric whose node type includes the systems that the settings enable. */
 export function createTestFabric<
   Q extends Flag,
   C extends Flag,
@@ -114,7 +122,10 @@ export function createTestFabric<
 >(
   options: TestOptions<SettingsWith<Q, C, L, P, M, R>> & { readonly settings: object },
 ): Promise<TestFabricOf<NodeWith<SwitchedOn<Q, C, L, P, M, R>>>>
-/** With the types of an {@link Api}: `createTestFabric<Shop>(options)`. */
+/**
+ * Creates a simulated fabric that takes its types from an {@link Api}:
+ * `createTestFabric<Shop>(options)`.
+ */
 export function createTestFabric<A extends Api = never>(
   options: WhereNamed<
     NoInfer<A>,
@@ -137,7 +148,8 @@ export function createTestFabric<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, TestOptions<SettingsInput>>,
 ): Promise<TypedTestFabric<NoInfer<A>>>
 /**
- * Builds a fabric and starts its nodes; the others dial node 0, unless a topology says otherwise.
+ * Creates a simulated fabric and starts its nodes. Every other node dials node 0, unless a topology
+ * says otherwise.
  */
 export function createTestFabric(options: FabricOptions): Promise<TestFabric>
 export function createTestFabric(options: TestFabricOptions): Promise<TestFabric>
@@ -163,7 +175,10 @@ export async function createTestFabric(options: TestFabricOptions): Promise<unkn
   return fabric
 }
 
-/** With the types of a contract, which the nodes check at run time. */
+/**
+ * Creates a fabric on real sockets that takes its types from a contract, which the nodes also
+ * validate at run time.
+ */
 export function createSocketFabric<
   A extends Contract,
   Q extends Flag,
@@ -178,7 +193,9 @@ export function createSocketFabric<
     TypedNode<NoInfer<A>, NoInfer<SwitchedOn<Q, C, L, P, M, R>>>
   > & { readonly contract: A },
 ): Promise<TypedSocketFabric<A, SwitchedOn<Q, C, L, P, M, R>>>
-/** Its nodes have the systems that the settings switch on. */
+/**
+ * Creates a fabric on real sockets whose node type includes the systems that the settings enable.
+ */
 export function createSocketFabric<
   Q extends Flag,
   C extends Flag,
@@ -192,7 +209,10 @@ export function createSocketFabric<
     NodeWith<NoInfer<SwitchedOn<Q, C, L, P, M, R>>>
   > & { readonly settings: object },
 ): Promise<SocketFabricOf<NodeWith<SwitchedOn<Q, C, L, P, M, R>>>>
-/** With the types of an {@link Api}: `createSocketFabric<Shop>(options)`. */
+/**
+ * Creates a fabric on real sockets that takes its types from an {@link Api}:
+ * `createSocketFabric<Shop>(options)`.
+ */
 export function createSocketFabric<A extends Api = never>(
   options: WhereNamed<
     NoInfer<A>,
@@ -216,13 +236,15 @@ export function createSocketFabric<A extends Api = never>(
 export function createSocketFabric<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, SocketOptions<SettingsInput, TypedNode<A>>>,
 ): Promise<TypedSocketFabric<NoInfer<A>>>
-/** Builds a fabric and starts its nodes one after another, unless `start` is false. */
+/**
+ * Creates a fabric on real sockets and starts its nodes one after another, unless `start` is false.
+ */
 export function createSocketFabric(options: SocketFabricOptions): Promise<SocketFabric>
 export function createSocketFabric(options: object): Promise<unknown> {
   return createUntypedSocketFabric(options as SocketFabricOptions)
 }
 
-/** Cuts the paths that the topology does not have, now and whenever the network is mended. */
+/** Cuts the network paths that the topology does not include, both now and after every `heal`. */
 function keepLinks(fabric: TestFabric, { links }: Topology): void {
   if (links === undefined) return
   const open = new Set(links.flatMap(([a, b]) => [`${a} ${b}`, `${b} ${a}`]))

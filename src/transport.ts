@@ -1,10 +1,14 @@
 /**
- * The transport of the fabric for services of your own: listen on WebSocket and TCP at once, call
- * other endpoints, and see how they do.
+ * The fabric's transport layer, for use in your own services. It can listen on WebSocket and TCP at
+ * the same time, call other endpoints, and track their health.
  *
- * @example const adapter = createMultiProtocolAdapter({ handler: (protocol, connection) =>
- *   serve(connection) }) await adapter.start(['ws', 'tcp']) console.log(adapter.endpoints()) // {
- *   ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
+ * @example
+ * const adapter = createMultiProtocolAdapter({
+ *   handler: (protocol, connection) => serve(connection),
+ * })
+ * await adapter.start(['ws', 'tcp'])
+ * console.log(adapter.endpoints())
+ * // { ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
  */
 import './platform/node-version.ts'
 import { consoleLog, createRealEnv, defined, type Env, withOwnMethods } from './base/index.ts'
@@ -73,8 +77,9 @@ export type AccessOptions = Pick<
 >
 
 /**
- * Opens a listener for each protocol and hands every accepted connection to one handler.
- * @param deps for tests: a clock, a network or ports
+ * Creates an adapter that opens a listener for each protocol, and passes every accepted connection
+ * to one handler.
+ * @param deps Replacements for the clock, the network or the port allocator, for tests.
  */
 export function createMultiProtocolAdapter(
   options: AdapterOptions,
@@ -84,8 +89,8 @@ export function createMultiProtocolAdapter(
 }
 
 /**
- * The same, and it also calls endpoints: with a circuit breaker and a health score for each, and
- * answers matched to requests.
+ * Like {@link createMultiProtocolAdapter}, but the adapter can also call other endpoints. It keeps
+ * a circuit breaker and a health score for each endpoint, and matches answers to requests.
  */
 export function createEnhancedAdapter(
   options: EnhancedAdapterOptions,
@@ -95,24 +100,25 @@ export function createEnhancedAdapter(
 }
 
 /**
- * Measures requests of any kind: start one, complete it by its id, and read latencies and success
- * rates.
+ * Creates a tracker that measures requests of any kind. Start a request, complete it by its id, and
+ * read the latencies and success rates.
  */
 export function createCorrelationTracker(options?: CorrelationOptions): CorrelationTracker {
   return newCorrelationTracker(shared().env, options)
 }
 
 /**
- * Tokens, API keys and web origins that a listener admits, for the option `access` of a protocol.
- * @throws AccessSettingsError
+ * Creates the value for a protocol's `access` option: the tokens, API keys and web origins that a
+ * listener accepts.
+ * @throws {AccessSettingsError} If the options are invalid.
  */
 export function createAccess(options: AccessOptions): Access {
   return withOwnMethods(newAccess(shared().env, options))
 }
 
 /**
- * Opens a connection by `ws:`, `wss:`, `tcp:` or `tcps:` URL. Attach handlers to it at once.
- * @throws TransportError
+ * Opens a connection to a `ws:`, `wss:`, `tcp:` or `tcps:` URL. Attach your handlers to it
+ * immediately. Rejects with `TransportError` if the connection cannot be established.
  */
 export function dial(url: string, options?: DialOptions): Promise<Connection> {
   return shared().network.dial(url, options)
@@ -120,7 +126,10 @@ export function dial(url: string, options?: DialOptions): Promise<Connection> {
 
 let made: AdapterDeps | undefined
 
-/** One network and one set of port locks for each process, made when first needed. */
+/**
+ * Returns the network and port allocator that the whole process shares. They are created on first
+ * use.
+ */
 function shared(): AdapterDeps {
   if (made === undefined) {
     const env: Env = createRealEnv({ log: consoleLog })

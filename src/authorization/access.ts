@@ -1,6 +1,6 @@
 /**
- * The gate every discovery answer passes: how often a viewer may ask, and which namespaces it may
- * see. Denied requests are put on record, with the reason.
+ * The access gate that every discovery answer passes. It limits how often a viewer may ask and
+ * which namespaces it may see. Denied requests are written to the audit log with their reason.
  */
 import type { Clock } from '../base/index.ts'
 import { type Caller, knownIdentity } from '../rpc/index.ts'
@@ -11,16 +11,19 @@ import { createRateLimit, type RateLimit, type RateLimitOptions } from './rate-l
 import { type Viewer, viewerLabel } from './viewer.ts'
 
 export interface AccessOptions extends RateLimitOptions {
-  /** Denials remembered. */
+  /** The maximum number of denials kept in the audit log. */
   readonly auditEntriesMax: number
-  /** Remember also who was shown what, as many again. Default false. */
+  /**
+   * Whether the audit log also records granted requests, up to another `auditEntriesMax` entries.
+   * Defaults to false.
+   */
   readonly auditsGrants?: boolean
   /**
-   * Whether changes take an admin's token, whoever asks. Tenants and other clusters always need it:
-   * the rules are there to bind them.
+   * Whether every caller needs the admin token to make changes. Tenants and other clusters always
+   * need it, because the rules exist to restrict them.
    */
   readonly adminRequired: boolean
-  /** The own cluster. */
+  /** The id of this node's cluster. */
   readonly clusterId?: string
 }
 
@@ -29,12 +32,15 @@ export interface AccessDeps {
   readonly policy: NamespacePolicy
   /**
    * Called for every denial, so that the node can record it.
-   * @param remote address it was asked from
+   * @param remote The address that the request came from.
    */
   onDenied(entry: AccessAuditEntry, remote: string): void
 }
 
-/** Who is behind a viewer, for the record: many clients are of one cluster. */
+/**
+ * Identifies the individual caller in the audit log. The viewer is not enough, because many clients
+ * belong to the same cluster.
+ */
 export type Asker = Pick<Caller, 'identity' | 'remote'>
 
 /** Why a request was denied. */
@@ -45,7 +51,7 @@ export class Access {
   readonly #options: AccessOptions
   readonly #limit: RateLimit
   readonly #denials: AuditTrail<AccessAuditEntry>
-  /** By themselves: there are many, and none may push out a denial. */
+  /** Grants have their own log, because there are many of them and they must not evict denials. */
   readonly #grants: AuditTrail<AccessAuditEntry>
   readonly #byReason: Partial<Record<DenialReason, number>> = {}
 
@@ -60,9 +66,9 @@ export class Access {
   }
 
   /**
-   * Counts a call.
-   * @param namespace asked for; empty: none.
-   * @throws RpcError 429 when the viewer asks too often
+   * Counts a call against the viewer's rate limit.
+   * @param namespace The requested namespace, or an empty string if there is none.
+   * @throws {RpcError} With code 429 if the viewer exceeds the rate limit.
    */
   admit(command: string, viewer: Viewer, namespace: string, asker: Asker): void {
     const label = viewerLabel(viewer)
@@ -79,7 +85,10 @@ export class Access {
     })
   }
 
-  /** Whether a viewer may see a namespace it asked for; a denial is put on record. */
+  /**
+   * Decides whether a viewer may see the namespace that it asked for. A denial is written to the
+   * audit log.
+   */
   decide(command: string, viewer: Viewer, namespace: string, asker: Asker): Decision {
     const decision = this.#deps.policy.viewer(namespace, viewer)
     if (!decision.allowed) this.#deny(command, viewer, namespace, decision.reason, asker)
@@ -89,8 +98,8 @@ export class Access {
   }
 
   /**
-   * For commands that change something.
-   * @throws RpcError 403 if the admin's token is required and missing
+   * Checks that the caller may run a command that changes something.
+   * @throws {RpcError} With code 403 if the admin token is required and missing.
    */
   admitChange(command: string, viewer: Viewer, asker: Asker & Pick<Caller, 'isAdmin'>): void {
     const isBound =
@@ -104,12 +113,12 @@ export class Access {
     })
   }
 
-  /** Denials, oldest first. */
+  /** Returns the latest denials, oldest first. */
   denials(count?: number): readonly AccessAuditEntry[] {
     return this.#denials.latest(count)
   }
 
-  /** The latest denials, and grants where those are remembered, oldest first. */
+  /** Returns the latest denials, plus the latest grants if `auditsGrants` is on, oldest first. */
   decisions(count: number = this.#options.auditEntriesMax): readonly AccessAuditEntry[] {
     if (count <= 0) return []
     const all = [...this.#denials.latest(count), ...this.#grants.latest(count)]
@@ -120,7 +129,10 @@ export class Access {
     return this.#denials.total
   }
 
-  /** Denials by reason, and counters of viewers that were forgotten while they still counted. */
+  /**
+   * Returns the number of denials for each reason, and the number of rate limit counters that were
+   * evicted while still in use.
+   */
   snapshot() {
     return {
       denials: { ...this.#byReason } as Readonly<Record<string, number>>,

@@ -1,12 +1,15 @@
 /**
- * What happened around discovery, newest last, as far as there is room: what is older falls out at
- * the other end.
+ * A bounded audit log of discovery events, newest last. When it is full, each new entry replaces
+ * the oldest one.
  */
 export type AuditTrail<Entry> = ReturnType<typeof createAuditTrail<Entry>>
 
-/** @param max entries kept; 0: none */
+/**
+ * Creates an empty audit log.
+ * @param max The number of entries to keep. With 0, none are kept.
+ */
 export function createAuditTrail<Entry>(max: number) {
-  /** A ring: the next entry goes to `total % max`. */
+  /** This is a ring buffer: the next entry goes to index `total % max`. */
   const ring: Entry[] = []
   let total = 0
   return {
@@ -14,7 +17,7 @@ export function createAuditTrail<Entry>(max: number) {
       if (max > 0) ring[total % max] = entry
       total++
     },
-    /** The last `count`, oldest of them first. */
+    /** Returns the last `count` entries, oldest first. */
     latest(count = max): readonly Entry[] {
       const wanted = Math.min(Math.max(0, count), ring.length)
       return Array.from(
@@ -22,7 +25,7 @@ export function createAuditTrail<Entry>(max: number) {
         (_, index) => ring[(total - wanted + index) % max] as Entry,
       )
     },
-    /** Ever added: more than is kept once the first has fallen out. */
+    /** The number of entries ever added, including those that have since been dropped. */
     get total() {
       return total
     },

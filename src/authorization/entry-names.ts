@@ -1,4 +1,7 @@
-/** Under which names entries are asked for, and by which the policy governs them. */
+/**
+ * Derives the names under which catalog entries are queried, and the names to which the namespace
+ * policy applies.
+ */
 import type { CatalogEntry, CatalogKind } from '../fabric/index.ts'
 import {
   DISCOVERY_PREFIX,
@@ -12,18 +15,24 @@ import {
 import type { Decision, NamespacePolicy } from './policy.ts'
 import type { Viewer } from './viewer.ts'
 
-/** What the summary of a function says of it. */
+/** The fields read from the summary that is announced with a function. */
 export interface FunctionSummary {
   readonly namespace: string
   readonly summary: string
-  /** As far as its node announces them: few summaries name them. */
+  /** The capabilities that the function's node announces. Few summaries list any. */
   readonly capabilities: readonly string[]
 }
 
-/** Entries stay the same objects from one query to the next: their summaries are read once. */
+/**
+ * Caches parsed summaries. An entry stays the same object from one query to the next, so its
+ * summary is parsed only once.
+ */
 const summaries = new WeakMap<FunctionEntry, FunctionSummary>()
 
-/** A summary names the namespace; without one it is the name up to its last dot. */
+/**
+ * Returns the parsed summary of a function. If the summary gives no namespace, the namespace is the
+ * function's name up to its last dot.
+ */
 export function summaryOfEntry(entry: FunctionEntry): FunctionSummary {
   const known = summaries.get(entry)
   if (known !== undefined) return known
@@ -40,27 +49,30 @@ export function summaryOfEntry(entry: FunctionEntry): FunctionSummary {
   return read
 }
 
-/** A pattern up to its first wildcard, without the dot before it. */
+/** Returns the part of a pattern before its first wildcard, without the trailing dot. */
 export function literalPrefix(pattern: string): string {
   const wildcard = pattern.search(/[*#]/)
   const literal = wildcard < 0 ? pattern : pattern.slice(0, wildcard)
   return literal.endsWith('.') ? literal.slice(0, -1) : literal
 }
 
-/** Discovery's own topics are open to all: what travels there is filtered itself. */
+/**
+ * Discovery's own topics are open to all viewers, because the messages on them are filtered
+ * separately.
+ */
 function isOpenTopic(pattern: string): boolean {
   return pattern.startsWith(DISCOVERY_PREFIX)
 }
 
 /**
- * Names a function goes by. All of them must be allowed: a name in the open is no way into a
- * namespace that is not.
+ * Returns the names that the policy checks for a function. All of them must be allowed, so that a
+ * public function name gives no access to a restricted namespace.
  */
 export function namesOfFunction(name: string, namespace: string): readonly string[] {
   return namespace === '' || name.startsWith(`${namespace}.`) ? [name] : [name, namespace]
 }
 
-/** Names an entry goes by, of which all must be allowed. */
+/** Returns the names that the policy checks for an entry. All of them must be allowed. */
 export function governedNames(kind: CatalogKind, entry: CatalogEntry): readonly string[] {
   switch (kind) {
     case 'functions':
@@ -81,7 +93,7 @@ export function governedNames(kind: CatalogKind, entry: CatalogEntry): readonly 
   }
 }
 
-/** The denial of one of the names; undefined when all are allowed. */
+/** Returns the denial for the first name that is not allowed, or undefined if all are allowed. */
 function denialOf(
   policy: NamespacePolicy,
   names: readonly string[],
@@ -95,7 +107,7 @@ function denialOf(
   return undefined
 }
 
-/** Why an entry may not come in from the cluster that announces it; undefined when it may. */
+/** Returns why the cluster that announces an entry may not announce it, or undefined if it may. */
 export function sourceDenial(
   policy: NamespacePolicy,
   kind: CatalogKind,
@@ -106,7 +118,7 @@ export function sourceDenial(
     : undefined
 }
 
-/** Why a viewer may not see what has these names; undefined when it may. */
+/** Returns why a viewer may not see an entry with these names, or undefined if it may. */
 export function viewerDenial(
   policy: NamespacePolicy,
   names: readonly string[],
@@ -116,8 +128,9 @@ export function viewerDenial(
 }
 
 /**
- * Why summaries of a function may not leave its cluster for a scope; undefined when they may.
- * @param now Unix seconds
+ * Returns why a function's summaries may not be exported from its cluster to a scope, or undefined
+ * if they may.
+ * @param now The current time in Unix seconds.
  */
 export function exportDenial(
   policy: NamespacePolicy,

@@ -1,8 +1,8 @@
 /**
- * authorization: who may see what of the fabric. The namespace policy decides, viewers say on whose
- * behalf somebody asks, and the access gate counts questions and records denials. Hiding is no
- * lock: whoever knows the name of a function or queue can use it. Start at visibility.ts, then
- * policy.ts.
+ * The authorization module decides who may see which parts of the fabric. The namespace policy
+ * makes the decisions, a viewer identifies on whose behalf a request is made, and the access gate
+ * rate-limits requests and records denials. Hiding an entry does not protect it: any caller that
+ * knows the name of a function or queue can use it. Start reading at visibility.ts, then policy.ts.
  */
 export { Access, type AccessOptions } from './access.ts'
 export { createAuditTrail } from './audit.ts'

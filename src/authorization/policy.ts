@@ -2,9 +2,10 @@
  * The namespace policy: who may announce entries in a namespace, who may see them, and who may
  * export summaries of them.
  *
- * Of all rules that cover a name the longest decides. Lists of clusters and tenants take `*` for
- * any characters ({@link nameSet}). A decision is data, with its reason; the caller acts on it. The
- * policy hides, it does not lock: a hidden function can still be called by name.
+ * If several rules cover a name, the one with the longest namespace applies. In lists of clusters
+ * and tenants, `*` matches any characters ({@link nameSet}). The policy only returns a decision
+ * with its reason, and the caller enforces it. The policy controls visibility, not execution: a
+ * hidden function can still be called by name.
  */
 import {
   hasWildcard,
@@ -18,18 +19,18 @@ import type { Viewer } from './viewer.ts'
 
 export type DecisionReason =
   | 'policy_disabled'
-  /** No rule covers the name; the default decides. */
+  /** No rule covers the name, so the default applies. */
   | 'no_policy'
-  // Who may announce.
+  // Reasons for decisions about who may announce entries.
   | 'owners_unrestricted'
   | 'owner_allowed'
   | 'owner_denied'
-  // Who may see.
+  // Reasons for decisions about who may see entries.
   | 'visibility_unrestricted'
   | 'tenant_allowed'
   | 'viewer_allowed'
   | 'viewer_denied'
-  // Who may export.
+  // Reasons for decisions about who may export summaries.
   | 'cutover_closed'
   | 'cutover_scope_denied'
   | 'summaries_disabled'
@@ -43,12 +44,12 @@ export interface Decision {
 
 export interface PolicySettings {
   readonly enabled: boolean
-  /** Whether a name without a rule is open. */
+  /** Whether a name that no rule covers is allowed. */
   readonly defaultAllow: boolean
   readonly rules: readonly NamespaceRule[]
 }
 
-/** Rules that can not be put in force. */
+/** Thrown when namespace rules are invalid and cannot be applied. */
 export class PolicyRulesError extends MpregError {
   override readonly name = 'PolicyRulesError'
   readonly code = 'invalid_policy_rules'
@@ -60,7 +61,7 @@ export class PolicyRulesError extends MpregError {
   }
 }
 
-/** A rule with its lists as they are asked. */
+/** A rule with its lists compiled into sets for matching. */
 interface RuleInForce {
   readonly rule: NamespaceRule
   readonly owners: NameSet
@@ -72,18 +73,18 @@ export class NamespacePolicy {
   #settings: PolicySettings
   #byNamespace: ReadonlyMap<string, RuleInForce> = new Map()
 
-  /** @throws PolicyRulesError */
+  /** @throws {PolicyRulesError} If the rules are invalid. */
   constructor(settings: PolicySettings) {
     this.#settings = settings
     this.apply(settings)
   }
 
-  /** The longest rule that covers a name. */
+  /** Returns the rule with the longest namespace that covers a name. */
   ruleFor(namespace: string): NamespaceRule | undefined {
     return this.#ruleInForce(namespace)?.rule
   }
 
-  /** May a cluster announce entries here? */
+  /** Decides whether a cluster may announce entries in a namespace. */
   source(namespace: string, clusterId: string): Decision {
     return this.#decide(namespace, ({ owners }) => {
       if (owners.size === 0) return allow('owners_unrestricted')
@@ -91,7 +92,7 @@ export class NamespacePolicy {
     })
   }
 
-  /** May this viewer see entries here? */
+  /** Decides whether a viewer may see the entries of a namespace. */
   viewer(namespace: string, { clusterId, tenantId }: Viewer): Decision {
     return this.#decide(namespace, ({ tenants, visibility }) => {
       if (visibility.size === 0 && tenants.size === 0) return allow('visibility_unrestricted')
@@ -101,8 +102,8 @@ export class NamespacePolicy {
   }
 
   /**
-   * May a cluster export summaries of this namespace, to a scope, now?
-   * @param nowSeconds Unix seconds
+   * Decides whether a cluster may export summaries of a namespace to a scope at the given time.
+   * @param nowSeconds The current time in Unix seconds.
    */
   summaryExport(
     namespace: string,
@@ -118,8 +119,8 @@ export class NamespacePolicy {
   }
 
   /**
-   * Puts other settings in force.
-   * @throws PolicyRulesError, and nothing changes
+   * Replaces the policy's settings.
+   * @throws {PolicyRulesError} If the rules are invalid. The policy is then left unchanged.
    */
   apply(settings: PolicySettings): void {
     const problems = ruleProblems(settings.rules)
@@ -153,7 +154,10 @@ export class NamespacePolicy {
     return this.#settings.rules
   }
 
-  /** From the name itself upwards, dot by dot: the first hit is the longest. */
+  /**
+   * Looks up the full name, then removes one dotted segment at a time, so the first match is the
+   * longest.
+   */
   #ruleInForce(namespace: string): RuleInForce | undefined {
     let name = namespace
     while (name !== '') {
@@ -164,7 +168,7 @@ export class NamespacePolicy {
     return this.#byNamespace.get('')
   }
 
-  /** @param decide on a rule */
+  /** @param decide Makes the decision if the policy is enabled and a rule covers the namespace. */
   #decide(namespace: string, decide: (found: RuleInForce) => Decision): Decision {
     if (!this.#settings.enabled) return allow('policy_disabled')
     const found = this.#ruleInForce(namespace)
@@ -182,7 +186,9 @@ function deny(reason: DecisionReason): Decision {
   return { allowed: false, reason }
 }
 
-/** Why a rule exports no summaries to a scope now. */
+/**
+ * Returns why a rule forbids exporting summaries to a scope now, or undefined if it allows that.
+ */
 function exportDenial(
   { allow_summaries, cutover_windows: windows = [], export_scopes: scopes }: NamespaceRule,
   scope: Scope | null,
@@ -197,7 +203,7 @@ function exportDenial(
   return isAmong(scopes) ? undefined : 'scope_denied'
 }
 
-/** Of the windows that are open, the one that opened last. */
+/** Returns the most recently opened of the cutover windows that are open now. */
 function activeWindow(
   windows: readonly CutoverWindow[],
   nowSeconds: number,
@@ -212,14 +218,14 @@ function activeWindow(
 }
 
 /**
- * The namespace a rule is for. A rule covers all below it, so `bank.*` is `bank`, and `*` is
- * whatever no other rule covers.
+ * Returns the namespace that a rule applies to. A rule covers everything below its namespace, so
+ * `bank.*` means the same as `bank`, and `*` covers whatever no other rule covers.
  */
 function coveredBy(namespace: string): string {
   return namespace.replace(/(?:^|\.)[*#]$/, '')
 }
 
-/** Rules a policy may have. */
+/** The maximum number of rules in a policy. */
 export const RULES_MAX = 10_000
 
 export function tooManyRules(count: number): string {
@@ -227,8 +233,9 @@ export function tooManyRules(count: number): string {
 }
 
 /**
- * What is wrong with rules, in the words of the protocol; empty when they can be used.
- * @param rules undefined: one that can not be read
+ * Returns the problems with a list of rules, worded as the protocol reports them. The result is
+ * empty if the rules are valid.
+ * @param rules The rules to check. An undefined element stands for a rule that could not be parsed.
  */
 export function ruleProblems(rules: readonly (NamespaceRule | undefined)[]): string[] {
   if (rules.length > RULES_MAX) return [tooManyRules(rules.length)]

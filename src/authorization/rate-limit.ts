@@ -1,14 +1,14 @@
 /**
- * How often each viewer may ask: a sliding window log for every key (viewer, command, namespace).
- * Only calls that were let through count, so that a client that keeps asking is let through again
- * as soon as the oldest of them leaves the window.
+ * Limits how often each viewer may ask, using a sliding window log for each key (viewer, command,
+ * namespace). Only admitted calls count, so a client that keeps asking is admitted again as soon as
+ * its oldest admitted call leaves the window.
  */
 import type { Clock } from '../base/index.ts'
 
 export interface RateLimitOptions {
-  /** Calls let through within one window; 0: any number. */
+  /** The number of calls admitted within one window. 0 turns the limit off. */
   readonly callsMax: number
-  /** 0: no limit. */
+  /** The length of the window. 0 turns the limit off. */
   readonly windowSeconds: number
   readonly keysMax: number
 }
@@ -21,7 +21,8 @@ export function createRateLimit(
 ) {
   const windowMs = windowSeconds * 1000
   /**
-   * When calls were let through, oldest first. The keys are in the order of their last such call.
+   * The times of each key's admitted calls, oldest first. The keys are ordered by their latest
+   * admitted call.
    */
   const calls = new Map<string, number[]>()
   let evictedEarly = 0
@@ -38,8 +39,8 @@ export function createRateLimit(
 
   return {
     /**
-     * Counts a call. Undefined when it is let through; otherwise the milliseconds until one will
-     * be.
+     * Counts a call. Returns undefined if it is admitted, or else the milliseconds until the next
+     * call will be.
      */
     take(key: string) {
       if (callsMax <= 0 || windowMs <= 0) return undefined
@@ -58,8 +59,8 @@ export function createRateLimit(
       return undefined
     },
     /**
-     * Keys forgotten while calls of theirs were in the window: above 0, `keysMax` is too small for
-     * the traffic.
+     * The number of keys evicted while they still had calls in the window. A value above 0 means
+     * that `keysMax` is too small for the traffic.
      */
     get evictedEarly() {
       return evictedEarly

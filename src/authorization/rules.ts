@@ -1,7 +1,7 @@
 /**
- * Reads namespace rules from a request or the settings, and reports what is wrong with them. A slip
- * of the pen must not open what it was meant to close: what is not understood is a problem, never
- * left out.
+ * Reads namespace rules from a request or the settings, and reports what is wrong with them. A typo
+ * must not expose what a rule was meant to hide, so anything unrecognized is reported as a problem
+ * instead of being ignored.
  */
 import { isObject } from '../base/index.ts'
 import { nearestName } from '../telemetry/index.ts'
@@ -17,10 +17,13 @@ import { RULES_MAX, ruleProblems, tooManyRules } from './policy.ts'
 const RULE_MEMBERS = memberNames(namespaceRule)
 const WINDOW_MEMBERS = memberNames(cutoverWindow)
 
-/** Of an unknown member's name, in a problem: names come from any client, and problems are kept. */
+/**
+ * How many characters of an unknown member's name a problem quotes. The limit is needed because any
+ * client can send names, and problems are stored.
+ */
 const NAME_CHARACTERS_SHOWN = 60
 
-/** One rule by itself stands for a list of one. */
+/** Parses and validates a list of rules. A single rule is treated as a list of one. */
 export function readRules(given: unknown) {
   const elements = asList(given)
   const problems: string[] = []
@@ -38,10 +41,10 @@ export function readRules(given: unknown) {
     return readRule(element, at, problems)
   })
   return {
-    /** Those that can be read. All can be put in force if there are no problems. */
+    /** The rules that could be parsed. They can all be applied if `problems` is empty. */
     rules: read.filter((rule) => rule !== undefined),
     problems: [...problems, ...ruleProblems(read)],
-    /** How many there are, readable or not. */
+    /** The number of rules given, including those that could not be parsed. */
     given: elements.length,
   }
 }
@@ -63,7 +66,8 @@ function unknownMembers(value: unknown, at: string, known: readonly string[]): s
   return Object.keys(membersOf(value))
     .filter((name) => !known.includes(name))
     .map((name) => {
-      // Further off than any slip, and yet clear: the beginning of a longer name.
+      // Also suggest a name that starts with the given one. An abbreviation is too far off to count
+      // as a typo, but its meaning is clear.
       const nearest =
         nearestName(name, known) ??
         (name.length > 2 ? known.find((one) => one.startsWith(name)) : undefined)
@@ -80,7 +84,7 @@ function membersOf(value: unknown): Readonly<Record<string, unknown>> {
   return isObject(value) ? value : {}
 }
 
-/** `cutover_windows.1.starts_at` as `.cutover_windows[1].starts_at`. */
+/** Formats a path such as `cutover_windows.1.starts_at` as `.cutover_windows[1].starts_at`. */
 function placeText(where: string): string {
   if (where === '') return ''
   return where

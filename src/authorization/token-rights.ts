@@ -1,7 +1,7 @@
 /**
- * What the holders of tokens may do: the rules of `token_rights`. A function is named by itself.
- * What clients ask for without one maps to the same table here: frames of systems to calls,
- * publications and subscriptions to topics.
+ * Enforces `token_rights`, the rules for what the holder of each token may do. Calls are checked by
+ * function name. Requests that name no function are mapped to the same table: the frames of systems
+ * count as calls, and publications and subscriptions are checked by topic.
  */
 import { copiedText, coversPattern, type NameSet, nameSet, TopicTrie } from '../base/index.ts'
 import { type Caller, forbidden, knownIdentity, unprovedCluster } from '../rpc/index.ts'
@@ -14,7 +14,7 @@ interface RightsSettings extends Pick<Settings, 'clusterId'> {
   readonly tokenRights: Readonly<Record<string, Rights>>
 }
 
-/** Decisions that are kept for each token. */
+/** The maximum number of cached decisions for each token. */
 const DECISIONS_MAX = 1_000
 
 export class TokenRights {
@@ -22,8 +22,9 @@ export class TokenRights {
   readonly #byName = new Map<string, CallerRights>()
 
   /**
-   * @param included functions that come with the right to another one, by that one
-   * @returns undefined: every token may do all
+   * Builds the rights from the settings.
+   * @param included Maps a function to the other functions that the right to call it also grants.
+   * @returns Undefined if no token is restricted.
    */
   static of(
     { clusterId, tokenRights }: RightsSettings,
@@ -41,7 +42,10 @@ export class TokenRights {
       this.#byName.set(name, new CallerRights(rights, included))
   }
 
-  /** @throws RpcError 403 */
+  /**
+   * Checks that the caller may call a function.
+   * @throws {RpcError} With code 403 if it may not.
+   */
   demandCall(caller: Caller, fun: string): void {
     const limited = this.#limited(caller)
     if (limited !== undefined && !limited.every((rights) => rights.mayCall(fun)))
@@ -49,8 +53,9 @@ export class TokenRights {
   }
 
   /**
-   * Checked where the caller is connected.
-   * @throws RpcError 403
+   * Checks that the caller may publish on a topic. The check runs on the node that the caller is
+   * connected to.
+   * @throws {RpcError} With code 403 if it may not.
    */
   demandPublish(caller: Caller, topic: string): void {
     const rights = this.#own(caller)
@@ -59,8 +64,9 @@ export class TokenRights {
   }
 
   /**
-   * Checked where the caller is connected.
-   * @throws RpcError 403
+   * Checks that the caller may subscribe to the patterns. The check runs on the node that the
+   * caller is connected to.
+   * @throws {RpcError} With code 403 if it may not.
    */
   demandSubscribe(caller: Caller, patterns: Subscription['patterns']): void {
     const rights = this.#own(caller)
@@ -68,16 +74,18 @@ export class TokenRights {
   }
 
   /**
-   * For topics that feed a queue, whose readers get them. Its node may not know the caller.
-   * @throws RpcError 403
+   * Checks that the caller may route topics into a queue. This needs the right to subscribe,
+   * because the queue's consumers receive the messages. The queue's node may not know the caller's
+   * identity.
+   * @throws {RpcError} With code 403 if it may not.
    */
   demandRoute(caller: Caller, pattern: string): void {
     demandRead(caller, this.#limited(caller) ?? [], [{ pattern, exact: false }])
   }
 
   /**
-   * For a frame of a system, which has no function.
-   * @throws RpcError 403
+   * Checks that the caller may send a system's frame, which names no function.
+   * @throws {RpcError} With code 403 if it may not.
    */
   demandFrame(caller: Caller, frame: Frame): void {
     if (this.#own(caller) === undefined) return
@@ -90,8 +98,9 @@ export class TokenRights {
   }
 
   /**
-   * All that must allow it. Nobody knows which token an unproved caller has shown, so it may do
-   * what all of them may.
+   * Returns all the rights that must allow a caller's request, or undefined if the caller is
+   * unrestricted. The token of an unproved caller is unknown. Unless such callers have their own
+   * entry, they may therefore do only what every token they could hold may do.
    */
   #limited(caller: Caller): readonly CallerRights[] | undefined {
     const cluster = unprovedCluster(caller)
@@ -108,7 +117,7 @@ export class TokenRights {
   }
 }
 
-/** The rights of one token, with the latest decisions. */
+/** The rights of one token, with a cache of recent decisions. */
 class CallerRights {
   readonly #call: NameSet
   readonly #calls = new Map<string, boolean>()
@@ -143,9 +152,9 @@ class CallerRights {
   }
 }
 
-/** The names under which `call` lists what a frame asks for. */
+/** Returns the function names that a token's `call` list must include for it to send this frame. */
 function functionsFor({ operation, requests, role }: Frame): readonly string[] {
-  // They belong to a call that was admitted.
+  // These frames belong to a call that was already admitted.
   if (role === 'rpc-follow' || role === 'rpc-taken' || role === 'rpc-cancel') return []
   if (role !== 'cache-request') return [String(role)]
   if (operation !== 'many') return [`cache_${String(operation)}`]

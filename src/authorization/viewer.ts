@@ -1,9 +1,10 @@
 /**
- * On whose behalf discovery is asked: a cluster, and maybe a tenant of it.
+ * The party on whose behalf a discovery request is made: a cluster, and optionally one of its
+ * tenants.
  *
- * The cluster is the one the request is bound to; what a request says of it does not count. A
- * tenant is bound to a connection by a credential; only where that is missing, and the operator
- * allows it, may a request name one.
+ * The cluster is the one that the request is bound to. Any cluster named in the request itself is
+ * ignored. A credential binds a tenant to a connection. A request may name its own tenant only if
+ * the connection has none and the operator allows it.
  */
 import type { Caller } from '../rpc/index.ts'
 import type { Settings } from '../settings/index.ts'
@@ -11,7 +12,7 @@ import { type QueryFields, queryName } from '../wire/index.ts'
 
 export interface Viewer {
   readonly clusterId: string
-  /** Null: none, or not known. */
+  /** The tenant, or null if there is none or it is unknown. */
   readonly tenantId: string | null
 }
 
@@ -20,7 +21,8 @@ export interface TenantOptions {
   readonly allowRequestOverride: boolean
   readonly defaultId: string | null
   /**
-   * Header a trusted proxy sets, in lower case; consulted only while no credentials are configured.
+   * The lower-case name of the header in which a trusted proxy passes the tenant. It is used only
+   * if no credentials are configured.
    */
   readonly header: string | null
   readonly credentials: Settings['discoveryTenantCredentials']
@@ -31,16 +33,16 @@ export class Viewers {
   readonly #options: TenantOptions
   readonly #sameSecret: (a: string, b: string) => boolean
 
-  /** @param sameSecret compares in constant time */
+  /** @param sameSecret Compares two secrets in constant time. */
   constructor(options: TenantOptions, sameSecret: (a: string, b: string) => boolean) {
     this.#options = options
     this.#sameSecret = sameSecret
   }
 
   /**
-   * Who is behind a connection: a tenant, and whether it showed the token that changing discovery
-   * demands.
-   * @param headers of the upgrade request, names in lower case
+   * Returns the tenant of a connection, and whether the connection presented the admin token that
+   * changes to discovery require.
+   * @param headers The headers of the upgrade request, with lower-case names.
    */
   identify(headers: Readonly<Record<string, string>>) {
     const shown = shownIn(headers)
@@ -54,8 +56,8 @@ export class Viewers {
   }
 
   /**
-   * The viewer of a request.
-   * @throws QueryError for the name of a tenant that is too long
+   * Returns the viewer of a request.
+   * @throws {QueryError} If the request names a tenant and that name is too long.
    */
   of(
     { viewerCluster, viewerTenant }: Pick<Caller, 'viewerCluster' | 'viewerTenant'>,
@@ -69,7 +71,7 @@ export class Viewers {
     return { clusterId: viewerCluster, tenantId: named || this.#options.defaultId }
   }
 
-  /** Looks at every credential whatever the outcome, so that the time taken reveals nothing. */
+  /** Compares every credential, even after a match, so that the time taken reveals nothing. */
   #tenantWith(scheme: string, token: string): string | null {
     let found: string | null = null
     for (const credential of this.#options.credentials) {
@@ -99,8 +101,8 @@ interface Shown {
 }
 
 /**
- * `Authorization` falls into scheme and token at the first blank; without one it is a token of the
- * scheme `bearer`.
+ * Extracts the credentials from the headers. `Authorization` is split into scheme and token at the
+ * first space. A value without a space is treated as a bearer token.
  */
 function shownIn(headers: Readonly<Record<string, string>>): Shown {
   const authorization = headers.authorization?.trim() ?? ''
@@ -113,7 +115,7 @@ function shownIn(headers: Readonly<Record<string, string>>): Shown {
   }
 }
 
-/** Under which name a viewer is counted and named. */
+/** Returns the label that identifies a viewer in rate limits and messages. */
 export function viewerLabel({ clusterId, tenantId }: Viewer): string {
   return tenantId === null ? `cluster:${clusterId}` : `tenant:${tenantId}`
 }

@@ -1,6 +1,6 @@
 /**
- * Who may see what on one node: the policy, the viewers and the access gate of its settings, and
- * their answers in words.
+ * Decides who may see what on one node. Builds the policy, the viewers and the access gate from the
+ * node's settings, and explains their decisions in readable text.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../base/index.ts'
@@ -18,9 +18,12 @@ import { type Viewer, Viewers } from './viewer.ts'
 export interface VisibilityDeps {
   readonly clock: Clock
   readonly refusals: Pick<RefusalLedger, 'record'>
-  /** Whether nodes have a function of this name by themselves: no summary of those is exported. */
+  /**
+   * Returns whether a function name belongs to a built-in function. Summaries of built-in functions
+   * are never exported.
+   */
   isBuiltin(name: string): boolean
-  /** Functions that come with the right to another one, by that one. */
+  /** Maps a function to the other functions that the right to call it also grants. */
   readonly includedRights: Readonly<Record<string, readonly string[]>>
 }
 
@@ -28,14 +31,14 @@ export class Visibility {
   readonly policy: NamespacePolicy
   readonly viewers: Viewers
   readonly access: Access
-  /** Undefined: every token may do all. */
+  /** The rights of tokens, or undefined if no token is restricted. */
   readonly rights: TokenRights | undefined
 
   readonly #deps: VisibilityDeps
   readonly #settings: Settings
   readonly #anyClient: Parameters<Viewers['of']>[0]
 
-  /** @throws PolicyRulesError for rules that can not be used */
+  /** @throws {PolicyRulesError} If the namespace rules are invalid. */
   constructor(deps: VisibilityDeps, settings: Settings) {
     this.#deps = deps
     this.#settings = settings
@@ -82,24 +85,31 @@ export class Visibility {
     this.#anyClient = { viewerCluster: settings.clusterId, viewerTenant: null }
   }
 
-  /** The viewer behind a caller. Default: clients of this cluster that show no tenant. */
+  /**
+   * Returns the viewer for a caller. The default caller is a client of this cluster without a
+   * tenant.
+   */
   viewerOf(caller: Parameters<Viewers['of']>[0] = this.#anyClient): Viewer {
     return this.viewers.of(caller, {})
   }
 
-  /** Whether a caller may see a name in a list. */
+  /** Returns whether a caller may see a name in listings. */
   shows(name: string, caller: Parameters<Viewers['of']>[0]): boolean {
     return this.policy.viewer(name, this.viewerOf(caller)).allowed
   }
 
-  /** Why the catalog refuses an entry of another cluster; undefined when it does not. */
+  /**
+   * Returns why the catalog refuses an entry from another cluster, or undefined if it accepts the
+   * entry.
+   */
   sourceProblem(kind: CatalogKind, entry: CatalogEntry): string | undefined {
     const denied = sourceDenial(this.policy, kind, entry)
     return denied && `${denied.reason}: ${this.#ruleText(denied.namespace)}`
   }
 
   /**
-   * Why clients of this cluster that show no tenant do not see a function; undefined when they do.
+   * Returns why a function is hidden from this cluster's clients that have no tenant, or undefined
+   * if they can see it.
    */
   whyHidden(entry: FunctionEntry): ExplainedReason | undefined {
     const denied = viewerDenial(this.policy, governedNames('functions', entry), this.viewerOf())
@@ -108,7 +118,10 @@ export class Visibility {
     return { code: denied.reason, text }
   }
 
-  /** Why this node, which exports summaries, exports none of a function; undefined when it does. */
+  /**
+   * Returns why the policy keeps this node from exporting a function's summary. Returns undefined
+   * if the policy allows it, the function is built in, or the node exports no summaries at all.
+   */
   whyNotExported(entry: FunctionEntry): ExplainedReason | undefined {
     const { discoverySummaryExportEnabled, discoverySummaryExportScope: scope } = this.#settings
     if (!discoverySummaryExportEnabled || this.#deps.isBuiltin(entry.identity.name))
@@ -146,14 +159,17 @@ export class Visibility {
   }
 }
 
-/** @throws PolicyRulesError */
+/** @throws {PolicyRulesError} If the namespace rules in the settings are invalid. */
 function rulesOf({ discoveryPolicyRules }: Settings): ReturnType<typeof readRules>['rules'] {
   const { problems, rules } = readRules(discoveryPolicyRules)
   if (problems.length > 0) throw new PolicyRulesError(problems)
   return rules
 }
 
-/** Takes the same time whatever the two are: digests are of one length. */
+/**
+ * Compares two secrets in constant time. It compares their digests, which always have the same
+ * length.
+ */
 function sameSecret(expected: string, shown: string): boolean {
   return timingSafeEqual(digestOf(expected), digestOf(shown))
 }

@@ -1,4 +1,7 @@
-/** Hashes that are the same on every node: to compare and to spread, not for security. */
+/**
+ * Non-cryptographic hashes that give the same result on every node. Use them to compare and
+ * distribute data, not for security.
+ */
 
 /**
  * Two 32-bit hashes over UTF-16 code units, mixed crosswise at the end (cyrb53 by bryc, public
@@ -17,12 +20,15 @@ export function hash64(text: string): readonly [high: number, low: number] {
   return [high >>> 0, low >>> 0]
 }
 
-/** 16 digits. */
+/** Formats the two halves of a 64-bit hash as 16 hex digits. */
 export function hex64(high: number, low: number): string {
   return high.toString(16).padStart(8, '0') + low.toString(16).padStart(8, '0')
 }
 
-/** Each bit of the result depends on each of the number (the end of MurmurHash3). */
+/**
+ * Mixes a 32-bit number so that each bit of the result depends on every bit of the input. This is
+ * the finaliser of MurmurHash3.
+ */
 export function mixed32(number: number): number {
   let hash = number | 0
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

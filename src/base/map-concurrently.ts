@@ -1,6 +1,6 @@
 /**
- * Calls `work` for each item, at most `max` at once. Results are in the order of the items; rejects
- * with the first failure, though other workers go on.
+ * Calls `work` for each item, with at most `max` calls running at once. The results are in the
+ * order of the items. Rejects with the first failure, although the other workers keep running.
  */
 export async function mapConcurrently<T, R>(
   items: readonly T[],

@@ -1,6 +1,7 @@
 /**
- * Gives an object its methods as properties of its own, bound to it. Programs may then take them
- * out, as in `const { send } = node.queues.get('mails')`. Only what programs get needs this.
+ * Copies the methods of an object to own properties that are bound to it. Applications can then
+ * destructure them, as in `const { send } = node.queues.get('mails')`. Only objects that are handed
+ * to applications need this.
  */
 export function withOwnMethods<T extends object>(object: T): T {
   let prototype: object = Object.getPrototypeOf(object)
@@ -11,7 +12,7 @@ export function withOwnMethods<T extends object>(object: T): T {
       Object.defineProperty(object, name, {
         value: value.bind(object),
         configurable: true,
-        // Programs may put their own in its place.
+        // Applications may replace a method with their own function.
         writable: true,
       })
     }

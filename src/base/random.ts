@@ -1,17 +1,18 @@
 /**
- * Randomness behind one interface: turns a source of 32-bit words into a {@link Random}.
+ * Builds a {@link Random} from any source of 32-bit words, so that all randomness goes through one
+ * interface.
  *
- * The seeded source is sfc32 (Chris Doty-Humphrey's Small Fast Counter, part of PractRand), its
- * state filled from the seed through splitmix32: fast in JavaScript because it needs only additions
- * and shifts, and the same on every machine. It is not for secrets.
+ * The seeded source is sfc32 (Chris Doty-Humphrey's Small Fast Counter, part of PractRand), and its
+ * state is initialised from the seed with splitmix32. It needs only additions and shifts, so it is
+ * fast in JavaScript and gives the same sequence on every machine. Do not use it for secrets.
  */
 import type { Random } from './env.ts'
 import { createUlidFactory } from './ulid.ts'
 
 /**
- * A reproducible Random: the same seed and the same `nowMs` give the same sequence for ever. Text
- * seeds make independent streams (`${seed}/node-3`). `nowMs` is Unix time in milliseconds, used by
- * `ulid()` only.
+ * Creates a reproducible Random: the same seed and the same `nowMs` always give the same sequence.
+ * Different string seeds, such as `${seed}/node-3`, give independent streams. `nowMs` returns Unix
+ * time in milliseconds and is used only by `ulid()`.
  */
 export function createSeededRandom(seed: number | string, nowMs: () => number): Random {
   return createRandom(sfc32(seed), nowMs)
@@ -24,7 +25,7 @@ export function createSeededRandom(seed: number | string, nowMs: () => number): 
 export function createRandom(next32: () => number, nowMs: () => number): Random {
   const nextUlid = createUlidFactory(next32)
 
-  // 53 bits: every double of the form k / 2^53 is equally likely.
+  // Uses 53 random bits, so every double of the form k / 2^53 is equally likely.
   const next = (): number => ((next32() >>> 5) * 67108864 + (next32() >>> 6)) / 9007199254740992
 
   // Lists are far shorter than 2^53, so the bias of scaling is below one in 2^40.
@@ -32,7 +33,8 @@ export function createRandom(next32: () => number, nowMs: () => number): Random 
 
   const sample = <T>(list: readonly T[], k: number): T[] => {
     const want = Math.max(0, Math.min(k, list.length))
-    // Few out of many, the usual case of gossip: draw again on a repeat rather than copy the list.
+    // Gossip usually picks a few elements from a long list. In that case, drawing again after a
+    // duplicate is cheaper than copying the list.
     if (want * 4 < list.length) {
       const drawn = new Set<number>()
       while (drawn.size < want) drawn.add(int(list.length))
@@ -90,7 +92,8 @@ function sfc32(seed: number | string): () => number {
     return result >>> 0
   }
 
-  // As its author advises: the first outputs still show a pattern of the seed.
+  // Discard the first outputs, as the author of sfc32 advises, because they still show patterns
+  // from the seed.
   for (let i = 0; i < 15; i++) next32()
   return next32
 }
@@ -117,7 +120,7 @@ function numberWords(seed: number): [number, number] {
   return [view.getInt32(0), view.getInt32(4)]
 }
 
-/** Two FNV-1a hashes with different starts. */
+/** Hashes a string seed into two words, using FNV-1a with two different initial values. */
 function textWords(seed: string): [number, number] {
   let a = 0x811c9dc5
   let b = 0x2f0b4c47

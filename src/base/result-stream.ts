@@ -1,25 +1,29 @@
 /**
- * A result that comes in parts: a loop over the parts, and a promise of the whole. The source
- * learns how many parts were taken, so that it need not be ahead of the loop by more than it wants.
+ * A result that arrives in parts. You can iterate over the parts and await the final result. The
+ * source is told how many parts have been consumed, so that it can limit how far it runs ahead of
+ * the loop.
  */
 export interface ResultStream<Part = unknown, Result = unknown>
   extends AsyncIterableIterator<Part, undefined> {
   /**
-   * What the function returns. Once it is asked for, parts are dropped unless a loop reads them.
+   * The return value of the function. Once you access this property, parts are dropped unless a
+   * loop is already reading them.
    */
   readonly result: Promise<Result>
   next(): Promise<IteratorResult<Part, undefined>>
-  /** Ends the function, unless it has ended: `break` in a loop calls this. */
+  /**
+   * Cancels the function if it is still running. A `break` in a `for await` loop calls this method.
+   */
   return(): Promise<IteratorResult<Part, undefined>>
 }
 
 interface ResultSource {
   /**
-   * @param count parts taken since the beginning.
-   * @param isEmpty no other part is here
+   * @param count The total number of parts consumed so far.
+   * @param isEmpty True if no other part is buffered.
    */
   taken(count: number, isEmpty: boolean): void
-  /** Nobody wants more. */
+  /** Called when the consumer wants no more parts. */
   cancel(): void
 }
 
@@ -30,7 +34,9 @@ interface Reader<Part> {
 
 const DONE = { done: true, value: undefined } as const
 
-/** The side of the source: it puts in what comes. */
+/**
+ * A result stream together with the methods by which its source delivers the parts and the outcome.
+ */
 export class ResultInbox<Part = unknown, Result = unknown> implements ResultStream<Part, Result> {
   readonly #source: ResultSource
   readonly #parts: Part[] = []
@@ -45,7 +51,8 @@ export class ResultInbox<Part = unknown, Result = unknown> implements ResultStre
 
   constructor(source: ResultSource) {
     this.#source = source
-    // Who loops learns of a failure there.
+    // Prevents an unhandled rejection when the consumer only iterates and gets the error from the
+    // loop.
     this.#result.promise.catch(() => {})
   }
 

@@ -8,7 +8,7 @@ export interface StandardSchema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly version: 1
     readonly validate: (value: unknown) => SchemaVerdict<Output> | Promise<SchemaVerdict<Output>>
-    /** Only the compiler reads it. */
+    /** Used only for type inference. It is never read at run time. */
     readonly types?: { readonly input: Input; readonly output: Output } | undefined
   }
 }
@@ -28,7 +28,7 @@ interface JsonSchemaSource {
   readonly jsonSchema?: { input(options: { readonly target: string }): JsonObject }
 }
 
-/** Schemas of arktype are functions. */
+/** The check does not require an object, because arktype schemas are functions. */
 export function isStandardSchema(value: unknown): value is StandardSchema {
   return (
     typeof (value as Partial<StandardSchema> | undefined)?.['~standard']?.validate === 'function'
@@ -36,8 +36,8 @@ export function isStandardSchema(value: unknown): value is StandardSchema {
 }
 
 /**
- * What a schema accepts, as JSON Schema 2020-12; undefined if its library offers none, or can not
- * express this one.
+ * Returns the input that a schema accepts, as JSON Schema 2020-12. Returns undefined if the
+ * schema's library does not support JSON Schema or cannot express this schema in it.
  */
 export function jsonSchemaOf(schema: StandardSchema): JsonObject | undefined {
   const { jsonSchema } = schema['~standard'] as JsonSchemaSource

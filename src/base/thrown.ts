@@ -1,18 +1,18 @@
 /**
- * Describes a thrown value. Programs throw errors, texts, objects without a prototype, `null`, and
- * objects whose getters throw; code that reports a failure must not fail over them. Nothing here
- * throws.
+ * Describes a thrown value. Applications throw errors, strings, objects without a prototype,
+ * `null`, and objects whose getters throw. Code that reports a failure must cope with all of these,
+ * so nothing in this file throws.
  */
 
 export interface Thrown {
-  /** Class of the error; `Error` if it has none. */
+  /** The class name of the error, or `Error` if it has none. */
   readonly name: string
   readonly message: string
 }
 
 /**
- * Longest part of a message that is kept, characters: enough for what people write, and small
- * beside any limit of a frame.
+ * The maximum number of characters kept of a message. It is enough for any message written by a
+ * person, and small compared with any frame size limit.
  */
 const MESSAGE_MAX = 16_384
 const NO_TEXT: Thrown = { name: 'Error', message: 'a value was thrown that has no text' }
@@ -30,18 +30,21 @@ export function describeThrown(thrown: unknown): Thrown {
   }
 }
 
-/** The same as an error: itself, if it is one. */
+/** Converts a thrown value to an `Error`. A value that already is one is returned unchanged. */
 export function errorFrom(thrown: unknown): Error {
   try {
     if (thrown instanceof Error) return thrown
   } catch {
-    // A proxy whose traps throw.
+    // `instanceof` throws for a proxy whose traps throw. Such a value is wrapped below.
   }
   const { message, name } = describeThrown(thrown)
   return Object.assign(new Error(message), { name })
 }
 
-/** A class that extends `Error` and sets no name is known by its class name. */
+/**
+ * Returns the name of an error. For a subclass of `Error` that does not set `name`, this is the
+ * class name.
+ */
 function nameOf(thrown: object): string {
   const { constructor: kind, name } = thrown as {
     readonly constructor?: { readonly name?: unknown }
@@ -53,7 +56,10 @@ function nameOf(thrown: object): string {
     : 'Error'
 }
 
-/** An object with a text of its own is shown as that text, any other by its members. */
+/**
+ * Converts an object to text with its own `toString` if it has one, and otherwise by listing its
+ * properties.
+ */
 function textOf(thrown: object): string {
   const { toString: print } = thrown
   if (typeof print === 'function' && print !== Object.prototype.toString && !Array.isArray(thrown))

@@ -1,15 +1,19 @@
 /**
- * ULIDs: sortable 128-bit identifiers (https://github.com/ulid/spec).
+ * ULIDs are sortable 128-bit identifiers (https://github.com/ulid/spec).
  *
- * 48 bits of Unix milliseconds, then 80 random bits, written as 26 characters of Crockford base32
- * (10 + 16). Ids of one factory are strictly increasing: within a millisecond, or when the clock
- * steps back, the 80 bits are incremented instead of drawn anew. Where the specification would fail
- * because the 80 bits overflow, the factory uses the next millisecond.
+ * A ULID is 48 bits of Unix milliseconds followed by 80 random bits, written as 26 characters of
+ * Crockford base32 (10 + 16). The ids from one factory are strictly increasing: within a
+ * millisecond, or when the clock steps back, the 80 bits are incremented instead of drawn again. If
+ * the 80 bits overflow, the factory moves on to the next millisecond, whereas the specification
+ * would fail.
  */
 
 const ALPHABET = '0123456789ABCDEFGHJKMNPQRSTVWXYZ'
 const TIME_MS_MAX = 2 ** 48 - 1
-/** Ten bits are two characters: building ids from pairs halves the work. */
+/**
+ * All two-character strings, indexed by the ten bits that they encode. Building ids from pairs
+ * halves the work.
+ */
 const PAIRS: readonly string[] = Array.from(
   { length: 1024 },
   (_, i) => ALPHABET.charAt(i >> 5) + ALPHABET.charAt(i & 31),
@@ -17,14 +21,15 @@ const PAIRS: readonly string[] = Array.from(
 const TEXT = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i
 
 /**
- * A source of strictly increasing ULIDs. `next32` yields uniform unsigned 32-bit integers (three
- * are used per new millisecond); the returned function takes Unix time in milliseconds (a fraction
- * is cut off) and throws a RangeError outside [0, 2^48).
+ * Creates a source of strictly increasing ULIDs. `next32` must return uniform unsigned 32-bit
+ * integers, and is called three times for each new millisecond. The returned function takes Unix
+ * time in milliseconds and truncates any fraction. It throws a RangeError for a time outside [0,
+ * 2^48).
  */
 export function createUlidFactory(next32: () => number): (nowMs: number) => string {
   let lastMs = -1
-  // The 80 random bits as eight digits of base 1024, most significant first. All but the last two
-  // characters of the id are kept ready.
+  // The 80 random bits, as eight base-1024 digits with the most significant first. All but the last
+  // two characters of the id are cached in `prefix`.
   const digits = new Uint16Array(8)
   let last = 0
   let prefix = ''
@@ -79,11 +84,14 @@ export function encodeUlidTime(ms: number): string {
   if (!(ms >= 0 && ms <= TIME_MS_MAX)) throw timeError(ms)
   const high = Math.floor(ms / 2 ** 30)
   const low = ms % 2 ** 30
-  // 48 bits are 18 + 30: four characters and six.
+  // The 48 bits are split into 18 and 30 bits, which give four and six characters.
   return `${PAIRS[(high >>> 10) & 1023]}${PAIRS[high & 1023]}${PAIRS[low >>> 20]}${PAIRS[(low >>> 10) & 1023]}${PAIRS[low & 1023]}`
 }
 
-/** Unix milliseconds of a ULID. Throws a TypeError when `ulid` is not one. */
+/**
+ * Returns the time of a ULID in Unix milliseconds. Throws a TypeError if `ulid` is not a valid
+ * ULID.
+ */
 export function decodeUlidTime(ulid: string): number {
   if (!isUlid(ulid)) throw new TypeError(`Not a ULID: ${ulid}`)
   const text = ulid.toUpperCase()
@@ -93,7 +101,8 @@ export function decodeUlidTime(ulid: string): number {
 }
 
 /**
- * Whether `text` is a ULID: 26 characters of Crockford base32 in either case, time within 48 bits.
+ * Returns whether `text` is a ULID: 26 characters of upper- or lower-case Crockford base32, with a
+ * time that fits in 48 bits.
  */
 export function isUlid(text: string): boolean {
   return TEXT.test(text)

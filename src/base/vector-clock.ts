@@ -1,17 +1,21 @@
 /**
- * Vector clocks (Fidge 1988, Mattern 1989): which of two states may have seen the other.
+ * Vector clocks (Fidge 1988, Mattern 1989) determine the causal order of two states.
  *
- * A clock is an immutable plain object from node id to a counter, exactly as it is sent; an absent
- * node counts as 0. Two results are odd, and kept because all nodes of a cluster must agree: `{}`
- * is *before* `{a: 0}`, and `{a: 0, b: 1}` is *concurrent* with `{b: 1}`: an explicit zero is not
- * the same as an absent entry. No function here adds a zero that was not given to it.
+ * A clock is an immutable plain object that maps node ids to counters, exactly as on the wire. An
+ * absent node counts as 0, but an explicit zero is not quite the same as an absent entry. This
+ * gives two odd results, which are kept because all nodes of a cluster must agree: `{}` is *before*
+ * `{a: 0}`, and `{a: 0, b: 1}` is *concurrent* with `{b: 1}`. No function here adds a zero entry
+ * that was not in its input.
  */
 
 export type VectorClock = Readonly<Record<string, number>>
 
 export type CausalOrder = 'equal' | 'before' | 'after' | 'concurrent'
 
-/** A clock was created from, or asked for, an invalid id or counter. */
+/**
+ * Thrown when a vector clock is given an invalid node id or counter, or is asked for a node id that
+ * it lacks.
+ */
 export class InvalidVectorClockError extends Error {
   readonly code = 'invalid_vector_clock'
   override readonly name = 'InvalidVectorClockError'
@@ -20,8 +24,9 @@ export class InvalidVectorClockError extends Error {
 export const emptyClock: VectorClock = Object.freeze({})
 
 /**
- * A clock from `[node id, counter]` pairs or a plain object. Throws {@link InvalidVectorClockError}
- * for an empty or repeated id and for a counter that is not a non-negative integer.
+ * Creates a clock from `[node id, counter]` pairs or a plain object.
+ * @throws {InvalidVectorClockError} If an id is empty or repeated, or a counter is not a
+ *   non-negative integer.
  */
 export function vectorClock(
   entries: Iterable<readonly [string, number]> | Readonly<Record<string, number>>,
@@ -45,7 +50,10 @@ function checkEntry(id: string, timestamp: number): void {
     throw new InvalidVectorClockError(`Timestamp must be an integer, got ${timestamp}`)
 }
 
-/** How `a` relates to `b`: `before` means that b has seen all of a and more. */
+/**
+ * Returns the causal order of `a` relative to `b`. `before` means that `b` has seen all events of
+ * `a` and at least one more.
+ */
 export function compareClocks(a: VectorClock, b: VectorClock): CausalOrder {
   if (sameEntries(a, b)) return 'equal'
   if (happensBefore(a, b)) return 'before'
@@ -54,8 +62,8 @@ export function compareClocks(a: VectorClock, b: VectorClock): CausalOrder {
 }
 
 /**
- * Whether every counter of `a` is at most that of `b` and one is smaller; the empty clock is before
- * every other, even before zeros.
+ * Returns whether every counter of `a` is at most that of `b`, and at least one is smaller. The
+ * empty clock is before every other clock, even one that contains only zeros.
  */
 export function happensBefore(a: VectorClock, b: VectorClock): boolean {
   if (isEmpty(b)) return false
@@ -75,8 +83,8 @@ export function happensBefore(a: VectorClock, b: VectorClock): boolean {
 }
 
 /**
- * The greatest counter of each node; entries of either side stay, zeros included. Returns `a`
- * itself when `b` adds nothing to it.
+ * Returns a clock with the greater counter for each node. It keeps all entries of both clocks,
+ * including zeros. Returns `a` itself if `b` adds nothing to it.
  */
 export function mergeClocks(a: VectorClock, b: VectorClock): VectorClock {
   let merged: Record<string, number> | undefined
@@ -90,26 +98,30 @@ export function mergeClocks(a: VectorClock, b: VectorClock): VectorClock {
 }
 
 /**
- * `clock` with one more event of node `id`. Throws {@link InvalidVectorClockError} for an empty id.
+ * Returns a copy of `clock` with the counter of node `id` incremented. Throws
+ * {@link InvalidVectorClockError} for an empty id.
  */
 export function incrementClock(clock: VectorClock, id: string): VectorClock {
   if (id === '') throw new InvalidVectorClockError('Node ID cannot be empty')
   return { ...clock, [id]: getTimestamp(clock, id) + 1 }
 }
 
-/** The counter of `id`, 0 when absent. */
+/** Returns the counter of `id`, or 0 if the clock has no entry for it. */
 export function getTimestamp(clock: VectorClock, id: string): number {
   return Object.hasOwn(clock, id) ? (clock[id] as number) : 0
 }
 
-/** The counter of `id`. Throws {@link InvalidVectorClockError} when absent. */
+/**
+ * Returns the counter of `id`. Throws {@link InvalidVectorClockError} if the clock has no entry for
+ * it.
+ */
 export function requireTimestamp(clock: VectorClock, id: string): number {
   if (!Object.hasOwn(clock, id))
     throw new InvalidVectorClockError(`Node ID '${id}' not found in vector clock`)
   return clock[id] as number
 }
 
-/** The largest counter; 0 for the empty clock. */
+/** Returns the largest counter, or 0 for the empty clock. */
 export function maxTimestamp(clock: VectorClock): number {
   let max = 0
   for (const id in clock) max = Math.max(max, clock[id] as number)
@@ -123,7 +135,7 @@ export function totalEvents(clock: VectorClock): number {
   return sum
 }
 
-/** Entries sorted by node id: the order in which a clock is hashed and shown. */
+/** Returns the entries sorted by node id, which is the order used to hash and display a clock. */
 export function sortedClockEntries(clock: VectorClock): [string, number][] {
   return Object.entries(clock).sort(([a], [b]) => (a < b ? -1 : 1))
 }
@@ -143,7 +155,10 @@ function sameEntries(a: VectorClock, b: VectorClock): boolean {
   return unseen === 0
 }
 
-/** A plain assignment to `__proto__` would be lost, and node ids come from the network. */
+/**
+ * Sets a counter, even for the id `__proto__`. Node ids come from the network, and a plain
+ * assignment to that key would be lost.
+ */
 function define(target: Record<string, number>, id: string, value: number): void {
   if (id === '__proto__')
     Object.defineProperty(target, id, {

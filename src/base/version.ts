@@ -1,15 +1,16 @@
 /**
- * Versions of functions, and the constraints callers put on them.
+ * Parses and compares function versions and the version constraints of callers.
  *
- * A version is `[v]MAJOR[.MINOR[.PATCH]]`: numbers only, missing parts are 0, no pre-release and no
- * build part. A constraint is a list of bounds separated by commas, all of which must hold:
+ * A version has the form `[v]MAJOR[.MINOR[.PATCH]]`. The parts are numbers, missing parts are 0,
+ * and there is no pre-release or build suffix. A constraint is a comma-separated list of bounds,
+ * all of which must hold:
  *
  *     version >= 3.0, version < 4        3.0.0 and 3.9.9, not 4.0.0
  *     v1.2   =1.2   == 1.2.0             exactly 1.2.0
  *     ''   ()                            every version
  *
- * This is a smaller language than npm's ranges on purpose (no `~`, `^`, `x`, `||`): every node of a
- * cluster must read it alike.
+ * The language is deliberately smaller than npm's ranges (no `~`, `^`, `x` or `||`), because every
+ * node of a cluster must interpret it in the same way.
  */
 
 import { printable } from './text/printable.ts'
@@ -20,7 +21,10 @@ export interface Version {
   readonly patch: number
 }
 
-/** Bounds that all must hold. `exact` excludes the others. `null` is "no such bound". */
+/**
+ * A set of bounds that must all hold. `exact` cannot be combined with `min` or `max`. A bound that
+ * is `null` does not apply.
+ */
 export interface VersionConstraint {
   readonly min: Version | null
   readonly max: Version | null
@@ -29,10 +33,10 @@ export interface VersionConstraint {
   readonly includeMax: boolean
 }
 
-/** Longest part of an invalid text that its error repeats, characters. */
+/** The maximum number of characters of an invalid version that its error message quotes. */
 const RAW_SHOWN_MAX = 100
 
-/** A text is not a version (or a part of a constraint is not one). */
+/** Thrown when a string, or a part of a constraint, is not a valid version. */
 export class InvalidVersionError extends Error {
   readonly code = 'invalid_version'
   override readonly name = 'InvalidVersionError'
@@ -44,13 +48,13 @@ export class InvalidVersionError extends Error {
   }
 }
 
-/** The parts of a constraint are versions, but can not stand together. */
+/** Thrown when the parts of a constraint are valid versions but cannot be combined. */
 export class VersionConflictError extends Error {
   readonly code = 'version_conflict'
   override readonly name = 'VersionConflictError'
 }
 
-/** Whether `version` lies within `constraint`. A few nanoseconds. */
+/** Returns whether `version` satisfies `constraint`. It takes a few nanoseconds. */
 export function satisfies(version: Version, constraint: VersionConstraint): boolean {
   const { exact, min, max } = constraint
   if (exact !== null) return compareVersions(version, exact) === 0
@@ -65,7 +69,10 @@ export function satisfies(version: Version, constraint: VersionConstraint): bool
   return true
 }
 
-/** Negative when `a` is older than `b`, positive when newer, 0 when the same. */
+/**
+ * Returns a negative number if `a` is older than `b`, a positive number if it is newer, and 0 if
+ * they are equal.
+ */
 export function compareVersions(a: Version, b: Version): number {
   return a.major - b.major || a.minor - b.minor || a.patch - b.patch
 }
@@ -73,9 +80,9 @@ export function compareVersions(a: Version, b: Version): number {
 const VERSION = /^v?([0-9]+)(?:\.([0-9]+)(?:\.([0-9]+))?)?$/
 
 /**
- * Reads `[v]MAJOR[.MINOR[.PATCH]]`; surrounding whitespace and leading zeros are ignored. Throws
- * {@link InvalidVersionError}, also for numbers beyond 2^53 - 1, which could not be compared
- * exactly.
+ * Parses `[v]MAJOR[.MINOR[.PATCH]]`, ignoring surrounding whitespace and leading zeros.
+ * @throws {InvalidVersionError} If the text is not a version, or has a number above 2^53 - 1, which
+ *   could not be compared exactly.
  */
 export function parseVersion(text: string): Version {
   const match = VERSION.exec(text.trim())
@@ -95,23 +102,24 @@ export function parseVersion(text: string): Version {
   return version
 }
 
-/** The canonical text: `M.m.p`. */
+/** Formats a version in its canonical form, `MAJOR.MINOR.PATCH`. */
 export function formatVersion(version: Version): string {
   return `${version.major}.${version.minor}.${version.patch}`
 }
 
 /**
- * Constraints come with every request and are few: remember the latest ones, but no long texts,
- * which only an attacker sends.
+ * Constraints come with every request but there are few distinct ones, so the most recently parsed
+ * ones are cached. Long constraints are not cached, because only an attacker sends them.
  */
 const CACHED_MAX = 1024
 const CACHED_LENGTH_MAX = 128
 const parsed = new Map<string, VersionConstraint>()
 
 /**
- * Reads a constraint. Throws {@link InvalidVersionError} for what is not a version,
- * {@link VersionConflictError} for bounds that contradict the tightening rule: a repeated bound may
- * only stay or tighten. Contradictory bounds (`<1,>2`) are legal and match nothing.
+ * Parses a constraint. Contradictory bounds such as `<1,>2` are legal and match nothing.
+ * @throws {InvalidVersionError} If a part is not a version.
+ * @throws {VersionConflictError} If a repeated bound has a less restrictive version than the
+ *   earlier one, or an exact version is combined with another bound.
  */
 export function parseConstraint(text: string): VersionConstraint {
   const known = parsed.get(text)
@@ -124,7 +132,10 @@ export function parseConstraint(text: string): VersionConstraint {
   return constraint
 }
 
-/** Two bounds take fifty characters; a longer text than this is no real constraint. */
+/**
+ * The maximum length of a constraint. Two bounds take about fifty characters, so a longer string is
+ * not a real constraint.
+ */
 const CONSTRAINT_LENGTH_MAX = 4096
 
 const PART = /^(>=|<=|==|=|<|>)?(.*)$/s

@@ -1,11 +1,11 @@
 /**
- * fabric: the control plane. Nodes find each other, stay linked, drop departed nodes, and know the
- * functions and subscriptions of all. Pure logic over `Env`, so that the same code runs on sockets
- * and, by the hundreds, in simulation.
+ * The `fabric` module is the control plane. Nodes find each other, stay linked, drop departed
+ * nodes, and learn the functions and subscriptions of all other nodes. The module is pure logic on
+ * top of `Env`, so the same code runs on real sockets and in simulations with hundreds of nodes.
  *
- * Start at catalog/catalog.ts (which node offers what), then peers/ (links to other nodes), gossip/
- * and sync/ (how the catalog spreads), membership/ (which nodes are alive), dialing/ (which nodes
- * to connect to) and routing/ (how messages reach other clusters).
+ * Start reading at catalog/catalog.ts (which node offers what). Continue with peers/ (links to
+ * other nodes), gossip/ and sync/ (how the catalog spreads), membership/ (which nodes are alive),
+ * dialing/ (which nodes to connect to) and routing/ (how messages reach other clusters).
  */
 
 // catalog

@@ -1,13 +1,13 @@
 /**
- * Receives the messages of peers for one part of the control plane. It limits their rate before
- * anything else, decodes them, and counts invalid ones; these are logged now and then. Nothing here
- * throws, and no message costs the link.
+ * Receives peers' messages for one component of the control plane. It applies a rate limit first,
+ * then decodes the messages. Invalid messages are counted and occasionally logged. Nothing here
+ * throws, and a bad message never closes the link.
  */
 import { type Env, KeyedRateLimiter, type LogScope } from '../base/index.ts'
 import { logOncePer } from '../telemetry/index.ts'
 import type { FrameError } from '../wire/index.ts'
 
-/** Messages a peer may send on average and at once. */
+/** The sustained rate and the burst size of the messages that one peer may send. */
 const PEER_MESSAGES_PER_SECOND = 500
 const PEER_MESSAGES_BURST = 2_000
 const PEERS_MAX = 10_000
@@ -20,7 +20,7 @@ type DecodeResult<M> =
 export interface IntakeDeps<M> {
   readonly env: Pick<Env, 'clock'>
   readonly log: LogScope
-  /** The name of the messages in the log. */
+  /** The word used for these messages in log lines. */
   readonly noun: string
   decode(frame: { readonly payload?: unknown }, text: string, now: number): DecodeResult<M>
   accept(from: string, message: M): void
@@ -38,7 +38,7 @@ export function createIntake<M>({ accept, decode, env, log, noun }: IntakeDeps<M
   })
   const counts = { rate_limited: 0, unreadable_messages: 0, unreadable_entries: 0 }
 
-  /** Logs a complaint about a peer, at most once a minute for each `kind` and peer. */
+  /** Logs a problem with a peer, at most once a minute for each `kind` and peer. */
   function complain(kind: string, from: string, line: string, cause?: unknown): void {
     complaints.log(`${kind} ${from}`, (more) =>
       cause === undefined ? log.warn(`${line}${more}`) : log.error(`${line}${more}`, cause),
@@ -57,11 +57,11 @@ export function createIntake<M>({ accept, decode, env, log, noun }: IntakeDeps<M
   }
 
   return {
-    /** A message that was passed as a value. */
+    /** Receives a message that is already decoded. */
     receive(from: string, message: M): void {
       if (withinRate(from)) accept(from, message)
     },
-    /** A message that was not decoded yet. */
+    /** Receives a frame that has not been decoded yet. */
     receiveFrame(from: string, frame: { readonly payload?: unknown }, text: string): void {
       if (!withinRate(from)) return
       const result = decode(frame, text, clock.wall())

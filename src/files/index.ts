@@ -1,9 +1,10 @@
 /**
- * files: the files that people write, read the same way everywhere: settings, tokens, certificates,
- * rules, scenarios.
+ * The files module reads human-written files in one consistent way: settings, tokens, certificates,
+ * rules and scenarios.
  *
- * Start reading at read-text-file.ts. No other code reads text files by hand: otherwise one place
- * would misread an encoding, a line end or a repeated key that another place handles.
+ * Start reading at read-text-file.ts. No other code reads text files directly. Otherwise one place
+ * would mishandle an encoding, a line ending or a duplicate key that another place handles
+ * correctly.
  */
 export { FilePathError, filePath } from './file-path.ts'
 export { JsonTextError, parseJsonText } from './json-text.ts'

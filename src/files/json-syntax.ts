@@ -1,29 +1,30 @@
 /**
- * Finds the mistake in a text that is not JSON.
+ * Locates the syntax error in a text that is not valid JSON.
  *
- * The platform's own message quotes the text around the mistake, which may be a secret, and often
- * does not name the line. If an object has the same key twice, the platform silently uses the last
- * one.
+ * The error of `JSON.parse` quotes the surrounding text, which may be a secret, and often gives no
+ * line number. `JSON.parse` also silently uses the last value if an object has a duplicate key.
  */
 import { printable } from '../base/index.ts'
 
 export interface SyntaxMistake {
   readonly offset: number
-  /** `expected a value`, `the key "port" is there twice`. */
+  /** Describes the mistake, for example `expected a value` or `the key "port" is there twice`. */
   readonly what: string
-  /** The text is JSON, but has a key twice. */
+  /** True if the mistake is a duplicate key and not a syntax error. */
   readonly isDuplicate?: boolean
 }
 
 /**
- * The first mistake; undefined when the text is JSON (RFC 8259) and each object has each of its
- * keys once.
+ * Returns the first mistake, or undefined if the text is valid JSON (RFC 8259) without duplicate
+ * keys.
  */
 export function findJsonMistake(text: string): SyntaxMistake | undefined {
   return new JsonSyntax(text).firstMistake()
 }
 
-/** An open bracket: the character that closes it, and its keys so far. */
+/**
+ * An object or array that is still open: the character that closes it, and the keys seen so far.
+ */
 interface OpenBracket {
   readonly close: '}' | ']'
   readonly keys: Set<string>
@@ -126,7 +127,8 @@ class JsonSyntax {
 const KEY_SHOWN_MAX = 60
 
 /**
- * A hint for texts that were cut off, and for people who write the notation of another language.
+ * Returns a hint for truncated text and for notation borrowed from other languages, such as
+ * comments or single quotes.
  */
 function hint(text: string, at: number): string {
   const next = text[at] ?? ''
@@ -138,7 +140,7 @@ function hint(text: string, at: number): string {
   return ''
 }
 
-/** How far back a missing comma is searched. */
+/** How many characters to search backwards for a trailing comma. */
 const BEFORE_MAX = 200
 
 const SPACE = /[ \t\r\n]*/y

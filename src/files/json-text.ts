@@ -1,17 +1,17 @@
 /**
- * JSON that a person wrote. `JSON.parse` would use the last of two equal keys; here they are an
- * error.
+ * Parses hand-written JSON. A duplicate key is an error here, whereas `JSON.parse` would use its
+ * last value.
  */
 import { findJsonMistake, type SyntaxMistake } from './json-syntax.ts'
 
 /**
- * Text that is not JSON, or has a key twice. The message says what is wrong and where; it quotes no
- * values, as they may be secrets.
+ * Thrown for text that is not valid JSON or has a duplicate key. The message says what is wrong and
+ * where. It quotes no values, because they may be secrets.
  */
 export class JsonTextError extends Error {
   override readonly name = 'JsonTextError'
   readonly code: 'json_syntax' | 'json_duplicate_key'
-  /** From 1, as is the column. */
+  /** The line of the mistake. Lines and columns both start at 1. */
   readonly line: number
   readonly column: number
 
@@ -27,7 +27,7 @@ export class JsonTextError extends Error {
   }
 }
 
-/** @throws JsonTextError */
+/** @throws {JsonTextError} If the text is not valid JSON or has a duplicate key. */
 export function parseJsonText(text: string): unknown {
   const mistake = findJsonMistake(text)
   if (mistake === undefined) return JSON.parse(text)

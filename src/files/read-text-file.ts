@@ -1,6 +1,7 @@
 /**
- * The text of a file: UTF-8 with or without a byte-order mark, or UTF-16 with one; every line ends
- * in `\n`. All else is refused by name.
+ * Reads text files. It accepts UTF-8 with or without a byte-order mark, and UTF-16 with one, and
+ * normalizes line endings to `\n`. Any other encoding is refused with an error that says what the
+ * file appears to be.
  */
 import { readFileSync, type Stats, statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
@@ -9,12 +10,12 @@ import { FilePathError, filePath } from './file-path.ts'
 
 export type FileErrorCode = 'file_missing' | 'file_unreadable' | 'file_encoding'
 
-/** A file that can not be read as text. The message begins with its name. */
+/** Thrown if a file cannot be read as text. The message starts with the file's name. */
 export class FileError extends Error {
   override readonly name = 'FileError'
   readonly code: FileErrorCode
   readonly file: string
-  /** The message without the file: `does not exist`. */
+  /** The message without the file's name, for example `does not exist`. */
   readonly reason: string
 
   constructor(file: string, code: FileErrorCode, reason: string, options?: ErrorOptions) {
@@ -27,19 +28,22 @@ export class FileError extends Error {
 
 export interface TextFileOptions {
   /**
-   * The file is read again while the program runs. A pipe can not be: the second time it is empty,
-   * or never ends.
+   * Whether the file will be read again while the process runs. If so, a pipe is refused, because a
+   * second read of it is empty or never ends.
    */
   readonly isReadAgain?: boolean
 }
 
 /**
- * Larger than any real file of settings, rules or scenarios; without a limit, a wrong name could
- * take all memory.
+ * This limit is larger than any real settings, rules or scenario file. Without it, naming the wrong
+ * file could use up all memory.
  */
 const FILE_BYTES_MAX = 64 * 1024 * 1024
 
-/** @throws FileError */
+/**
+ * Reads a text file. Rejects with `FileError` if it is missing, unreadable or in an unsupported
+ * encoding.
+ */
 export async function readTextFile(file: string, options: TextFileOptions = {}): Promise<string> {
   try {
     const path = filePath(file)
@@ -51,8 +55,8 @@ export async function readTextFile(file: string, options: TextFileOptions = {}):
 }
 
 /**
- * For programs that can do nothing before they know the content.
- * @throws FileError
+ * Reads a text file synchronously, for callers that cannot proceed without its content.
+ * @throws {FileError} If the file is missing, unreadable or in an unsupported encoding.
  */
 export function readTextFileSync(file: string, options: TextFileOptions = {}): string {
   try {

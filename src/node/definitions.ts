@@ -1,6 +1,7 @@
 /**
  * The systems of every node. To add one, add its definition here; docs/architecture.md shows how.
- * Definitions load no running system, so commands and the documentation read them too.
+ * Importing a definition does not load the running system, so the command line and the
+ * documentation use this list too.
  */
 
 import type { Coordination } from '../base/index.ts'
@@ -54,43 +55,48 @@ export const definitions: readonly SystemDefinition[] = [
   machineSystem,
 ]
 
-/** What programs reach as `node.NAME`. */
+/** The systems that applications access as `node.NAME`. */
 export interface NamedSystems {
   /** The queues of this node; undefined unless `enableDefaultQueue` is set. */
   readonly queues: NodeQueues | undefined
   /** The cache of this node; undefined unless `enableDefaultCache` is set. */
   readonly cache: NodeCache | undefined
-  /** Services of this node by name, for DNS and for all who ask the fabric. */
+  /** This node's named services, which can be looked up through DNS and through the fabric. */
   readonly services: NodeServices
   /** Values that the nodes of the cluster vote on; undefined unless `enableProposals` is set. */
   readonly proposals: NodeProposals | undefined
   /**
-   * Other clusters that are in trouble, and what is done about them; undefined with
-   * `federation_mode = "strict_isolation"`.
+   * Tracks other clusters that are in trouble and the recovery measures taken for them; undefined
+   * with `federation_mode = "strict_isolation"`.
    */
   readonly recovery: NodeRecovery | undefined
   /**
-   * Locks and settings that all nodes agree on; undefined unless `coordinationMembers` names this
-   * node.
+   * Locks and settings that all nodes agree on; undefined unless `coordinationMembers` includes
+   * this node.
    */
   readonly coordination: Coordination | undefined
   /**
-   * What this node has on record, for anybody to verify; undefined unless `enableLedger` is set.
+   * This node's ledger, whose records anyone can verify; undefined unless `enableLedger` is set.
    */
   readonly ledger: NodeLedger | undefined
   /**
-   * The state of this program on several nodes, also of the Python implementation; undefined unless
-   * `raftMembers` is set.
+   * Application state that Raft replicates across several nodes, including nodes of the Python
+   * implementation; undefined unless `raftMembers` is set.
    */
   readonly raft: NodeRaft | undefined
-  /** Calls of this program that wait for something, or are read while they run. */
+  /**
+   * This application's commands: calls that wait for something, or that can be read while they run.
+   */
   readonly commands: NodeCommands
 }
 
 export type Flag = boolean | null | undefined
 export type Urls = string | readonly string[] | null | undefined
 
-/** Settings with the types of the values that a program gives to those that switch a system on. */
+/**
+ * Node settings whose type parameters capture the values that an application passes for the
+ * settings that enable a system.
+ */
 export type SettingsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> = SettingsInput & {
   readonly enableDefaultQueue?: Queues
   readonly enableDefaultCache?: Cache
@@ -101,9 +107,9 @@ export type SettingsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> =
 }
 
 /**
- * Which of them a node has for sure: `createNode({ enableDefaultQueue: true })` has `queues`. Where
- * only the running program knows a setting, such as one of its environment, the system may be
- * missing.
+ * The systems that a node is guaranteed to have. For example, `createNode({ enableDefaultQueue:
+ * true })` has `queues`. If a setting is known only at run time, such as one from the environment,
+ * the system may be undefined.
  */
 export type SystemsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> = Has<
   'queues',
@@ -116,7 +122,7 @@ export type SystemsWith<Queues, Cache, Ledger, Proposals, Coordination, Raft> = 
   Has<'coordination', Coordination, string | readonly string[]> &
   Has<'raft', Raft, string | readonly string[]>
 
-/** The same by name. */
+/** The names of the systems in `SystemsWith`. */
 export type SwitchedOn<Q, C, L, P, M, R> = keyof SystemsWith<Q, C, L, P, M, R> & keyof NamedSystems
 
 export type QueuesOn = { readonly enableDefaultQueue: true }
@@ -127,7 +133,7 @@ type Has<Name extends keyof NamedSystems, Given, On> = [Given] extends [On]
   ? { readonly [Key in Name]: NonNullable<NamedSystems[Key]> }
   : unknown
 
-/** All but `queues`, to which the node adds the methods of clients. */
+/** All named systems except `queues`, which the node extends with the client's methods. */
 export const namedSystems: {
   readonly [Name in Exclude<keyof NamedSystems, 'queues'>]: SystemDefinition<
     NonNullable<NamedSystems[Name]>
@@ -143,5 +149,5 @@ export const namedSystems: {
   commands: commandsSystem,
 }
 
-/** What the doctor knows of them. */
+/** The doctor rules of all systems. */
 export const systemDoctors = definitions.flatMap(({ doctor = [] }) => doctor)

@@ -1,12 +1,17 @@
 /**
- * node: settings in, a running node out. The only room that knows all others and wires them
- * together; nothing below it knows it.
+ * The node module turns settings into a running node. It is the only module that knows all the
+ * others and wires them together. No module below it imports it.
  *
- * Start at lifecycle/running-node.ts. Folders: `lifecycle` creates, starts, drains and stops a
- * node; `wiring` connects its parts; `sessions` serves what comes in; `placement` connects calls to
- * the nodes that can run them; `program` has the senders and consumers of the node's own program;
- * `presence` knows who listens to a topic; `web` serves on the port of a web server of the program;
- * `processes` runs a node on each core of a machine.
+ * Start reading at lifecycle/running-node.ts. The main folders are:
+ *
+ * - `lifecycle` creates, starts, drains and stops a node.
+ * - `wiring` connects the node's parts.
+ * - `sessions` serves incoming connections.
+ * - `placement` connects calls to the nodes that can run them.
+ * - `program` has the senders and consumers of the application that embeds the node.
+ * - `presence` tracks who is subscribed to a topic.
+ * - `web` serves on the port of the application's web server.
+ * - `multiprocess` runs one node on each core of a host.
  */
 
 export type { Contract } from '../client/for-nodes.ts'

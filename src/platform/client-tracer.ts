@@ -1,6 +1,6 @@
 /**
- * Traces the calls of a client by the OpenTelemetry SDK of its program. Only programs that have
- * registered one load this.
+ * Traces a client's calls with the application's OpenTelemetry SDK. This file is loaded only if the
+ * application has registered an SDK.
  */
 import * as api from '@opentelemetry/api'
 import type { Clock, Tracer } from '../base/index.ts'

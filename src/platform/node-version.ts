@@ -1,15 +1,17 @@
 /**
- * Ends the program with one sentence on a Node.js that is too old. Each entry of the package
- * imports this first.
+ * Exits with a one-sentence error if the Node.js version is too old. Every entry point of the
+ * package imports this file first.
  *
- * Node.js parses and links all static imports before it runs any of them. So these must do with the
- * syntax and the built-in modules of Node.js 18, and take newer members from the module's default
- * export; test/tooling/old-node.long.test.ts checks that. A top-level `await` would avoid this, and
- * break `require('mpreg')`.
+ * Node.js parses and links all static imports before it runs any of them. All statically imported
+ * files must therefore use only the syntax and built-in modules of Node.js 18, and reach newer
+ * members through a module's default export. test/tooling/old-node.long.test.ts checks this. A
+ * top-level `await` would remove the restriction, but it would break `require('mpreg')`.
  */
 const { version, versions } = process
 const [major = 0, minor = 0] = versions.node.split('.').map(Number)
-/** As `engines` in package.json. Release 23 lacks parts of `node:sqlite` that 22.18 has. */
+/**
+ * This matches `engines` in package.json. Node.js 23 lacks parts of `node:sqlite` that 22.18 has.
+ */
 const isSupported = major >= 24 || (major === 22 && minor >= 18)
 
 if (!isSupported && versions.bun === undefined && versions.deno === undefined) {

@@ -1,9 +1,15 @@
-/** The program that runs a client, as nodes name it to those who look for a consumer that hangs. */
+/**
+ * Identifies the application that runs a client. Nodes show this name, for example to an operator
+ * who is looking for a stuck consumer.
+ */
 import { hostname } from 'node:os'
 import path from 'node:path'
 import type { ProgramName } from '../client/index.ts'
 
-/** Names that say nothing of a program: its folder does. */
+/**
+ * Generic file and folder names that do not identify an application. The name of an enclosing
+ * folder is used instead.
+ */
 const FILES: readonly string[] = ['index', 'main']
 const FOLDERS: readonly string[] = ['bin', 'build', 'dist', 'lib', 'out', 'src']
 
@@ -12,7 +18,8 @@ export function ownProgram(): ProgramName {
 }
 
 /**
- * @param file undefined: the process was started without one
+ * Derives the name of an application from the path of its entry file.
+ * @param file The entry file, or undefined if the process was started without one.
  * @internal
  */
 export function programOf(file: string | undefined): string {

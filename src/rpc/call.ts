@@ -1,65 +1,78 @@
-/** A running call, as its function, its authorisation hook and the middleware see it. */
+/**
+ * The context of a running call, as seen by its function, its authorisation hook and the
+ * middleware.
+ */
 import type { TraceSpan } from '../base/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
-/** Who a request runs for. */
+/** The caller on whose behalf a request runs. */
 export interface Caller {
-  /** Connection the request came in on; empty for calls made in-process. */
+  /** The id of the connection on which the request arrived. It is empty for in-process calls. */
   readonly connectionId: string
   readonly remote: string
-  /** Cluster of the caller, which decides what it sees of the catalog. */
+  /** The caller's cluster, which determines what it may see of the catalog. */
   readonly viewerCluster: string
   readonly viewerTenant: string | null
   /**
-   * Name of the credential that the client showed: the same at every node of its cluster. Null
-   * where nodes ask for none, and for the program of a node. Reading it throws, and the call ends
-   * with 403, for a client of another cluster or one that no node proves.
+   * The name of the credential that the client presented. It is the same on every node of the
+   * client's cluster. It is null if nodes require no credentials, or if the caller is the
+   * application that embeds a node.
+   *
+   * If the client belongs to another cluster, or no node can vouch for its identity, reading this
+   * property throws and the call fails with 403.
    */
   readonly credential: string | null
-  /** The same with the cluster before it, if that is another: `emea/pages`. */
+  /**
+   * Like `credential`, but also available for a client of another cluster, whose name is prefixed
+   * with that cluster: `emea/pages`.
+   */
   readonly identity: string | null
   /**
-   * Whether the caller may change what discovery shows: it presented the admin's token, or is the
-   * node itself.
+   * Whether the caller may change what discovery shows. This is true if it presented the admin
+   * token, or if it is the node itself.
    */
   readonly isAdmin: boolean
 }
 
 export interface Call {
-  /** Correlation id of the request. */
+  /** The correlation id of the request. */
   readonly requestId: string
-  /** Label of the command inside the request. */
+  /** The label of this command within the request. */
   readonly command: string
   readonly fun: string
   readonly version: string
   readonly caller: Caller
-  /** Monotonic milliseconds at which the whole request is answered with a timeout. */
+  /** The time at which the whole request times out, in monotonic milliseconds. */
   readonly deadlineMs: number
-  /** Milliseconds left until the deadline. */
+  /** Returns the milliseconds left until the deadline. */
   remainingMs(): number
   /**
    * Aborts when the deadline passes, the caller disconnects, or another command of the request
-   * fails. Created when first read.
+   * fails. The signal is created on first access.
    */
   readonly signal: AbortSignal
   /**
-   * Sends a partial result to a caller that follows the call; others get the result only. Resolves
-   * when there is room for the next part, and rejects when nobody wants more.
+   * Sends a partial result to a caller that is streaming the call. Other callers get only the final
+   * result. Resolves when the caller can take the next part, and rejects if the caller wants no
+   * more.
    */
   report(part: unknown): Promise<void>
   /**
-   * Reports to a caller that follows the call how far the work is.
-   * @param percent 0 to 100
+   * Reports the progress of the work to a caller that is streaming the call.
+   * @param percent A number from 0 to 100.
    */
   progress(percent: number, step?: string): void
 }
 
 const TAKEN = Promise.resolve()
 
-/** The reports of a call that nobody follows. */
+/** No-op report methods, for a call that no caller is streaming. */
 export const unfollowed: Pick<Call, 'report' | 'progress'> = { report: () => TAKEN, progress() {} }
 
-/** One aborter for all commands of a request, made only when the signal is read. */
+/**
+ * The abort state that all commands of a request share. Its `AbortController` is created only if
+ * the signal is accessed.
+ */
 export class Cancellation {
   #controller: AbortController | undefined
   #reason: Error | undefined
@@ -77,9 +90,13 @@ export class Cancellation {
     return this.#reason
   }
 
-  /** Only calls whose signal is read pay for its listener. */
+  /**
+   * Adds an abort listener without creating an `AbortSignal`, so that only calls that access
+   * `signal` pay for one.
+   */
   add(listener: (reason: Error) => void): void {
-    // Most requests have one listener, and `push` would make room for seventeen.
+    // Most requests have one listener, and `push` on an empty array would allocate space for
+    // seventeen.
     if (this.#listeners === undefined) this.#listeners = [listener]
     else this.#listeners.push(listener)
   }
@@ -99,13 +116,16 @@ export class Cancellation {
   }
 }
 
-/** The properties of the called function that a call shows. */
+/** The properties of the called function that a `Call` exposes. */
 export interface CalledFunction {
   readonly name: string
   readonly versionText: string
 }
 
-/** The abort of a call, for the node's own functions: it needs no `AbortSignal`. */
+/**
+ * The abort methods of a call, which let the node's own functions react to an abort without
+ * creating an `AbortSignal`.
+ */
 export type Abortable = Pick<RunningCall, 'abortReason' | 'offAbort' | 'onAbort'>
 
 export class RunningCall implements Call {
@@ -113,9 +133,12 @@ export class RunningCall implements Call {
   readonly command: string
   readonly caller: Caller
   readonly deadlineMs: number
-  /** Span of the command, if its request is traced. */
+  /** The span of the command, if its request is traced. */
   span: TraceSpan | undefined
-  /** Undefined: the caller waits for the result only. */
+  /**
+   * Receives partial results and progress. It is undefined if the caller waits only for the final
+   * result.
+   */
   reporter: Reporter | undefined
   readonly #fn: CalledFunction
   readonly #cancellation: Cancellation
@@ -170,7 +193,7 @@ export class RunningCall implements Call {
     return this.#cancellation.reason
   }
 
-  /** Like a listener on {@link signal}, but creates no signal. */
+  /** Adds an abort listener, like a listener on {@link signal}, but without creating the signal. */
   onAbort(listener: (reason: Error) => void): void {
     this.#cancellation.add(listener)
   }

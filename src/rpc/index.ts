@@ -1,7 +1,8 @@
 /**
- * rpc: functions and the requests that run them. The registry holds the functions of this node and
- * explains why one does not qualify. The executor turns a request into levels of commands, runs
- * them and answers. Knows no connections. Start at execution/executor.ts.
+ * The rpc module holds functions and the requests that run them. The registry holds this node's
+ * functions and explains why one does not match a command. The executor turns a request into levels
+ * of commands, runs them and answers. The module knows nothing about connections. Start reading at
+ * execution/executor.ts.
  */
 
 export { type Abortable, type Call, type Caller, RunningCall, unfollowed } from './call.ts'

@@ -1,6 +1,6 @@
 /**
- * The spans of calls, with names and attributes of the OpenTelemetry conventions where they exist.
- * Created only for work that is traced.
+ * The trace spans of calls. Their names and attributes follow the OpenTelemetry conventions where
+ * those exist. Spans are created only for work that is traced.
  */
 import {
   isThenable,
@@ -19,10 +19,10 @@ import {
   type RpcRequest,
 } from '../wire/index.ts'
 
-/** `rpc.system` is the older name, for views that were made for it. */
+/** `rpc.system` is the older attribute name. It is kept for dashboards that were built on it. */
 const SYSTEM = { 'rpc.system.name': 'mpreg', 'rpc.system': 'mpreg' } as const
 
-/** A request of a client; undefined: it is not traced. */
+/** Starts the span for a client's request. Returns undefined if the request is not traced. */
 export function requestSpan(tracer: Tracer, { cmds, trace, u }: RpcRequest): TraceSpan | undefined {
   const [only, ...more] = cmds
   const method = more.length > 0 ? undefined : only?.fun
@@ -39,8 +39,8 @@ export function requestSpan(tracer: Tracer, { cmds, trace, u }: RpcRequest): Tra
 }
 
 /**
- * A command of a request.
- * @param links to the commands whose results it uses
+ * Starts the span for one command of a request.
+ * @param links Span links to the commands whose results this command uses.
  */
 export function commandSpan(
   request: TraceSpan,
@@ -52,7 +52,7 @@ export function commandSpan(
   return request.child({ event: 'command', subject: fun, kind: 'internal', attributes, links })
 }
 
-/** A command on its way to another node. */
+/** Starts the span for a command that is sent to another node. */
 export function callSpan(
   command: TraceSpan,
   { fun }: Command,
@@ -68,7 +68,7 @@ export function callSpan(
   return command.child({ event: 'call', subject: fun, kind: 'client', attributes })
 }
 
-/** A call that waits for a link. */
+/** Starts the span for the time that a call waits for a link to be opened. */
 export function dialSpan(call: TraceSpan, node: string): TraceSpan {
   return call.child({
     event: 'dial',
@@ -87,7 +87,7 @@ function addressOf(nodeId: string): SpanAttributes {
       }
 }
 
-/** A request that this node passes on. */
+/** Starts the span for a request that this node relays. */
 export function forwardSpan(
   tracer: Tracer,
   context: TraceContext,
@@ -104,7 +104,7 @@ export function forwardSpan(
   return tracer.start(context, { event: 'forward', subject: command, kind: 'internal', attributes })
 }
 
-/** A request of another node that runs here. */
+/** Starts the span for another node's request that runs on this node. */
 export function executeSpan(
   tracer: Tracer,
   context: TraceContext,
@@ -119,7 +119,7 @@ export function executeSpan(
   return tracer.start(context, { event: 'execute', subject: command, kind: 'server', attributes })
 }
 
-/** Runs the work of a span, which ends with it. */
+/** Runs `work` inside a span, and ends the span when the work has finished. */
 export function watched(span: TraceSpan, work: () => unknown): unknown {
   try {
     const outcome = span.within(work)
@@ -149,8 +149,8 @@ function failed(span: TraceSpan, error: unknown): void {
 }
 
 /**
- * Answers a request and ends its span. If the caller requested reports, the answer contains those
- * of every node.
+ * Wraps `respond` so that answering a request also ends its span. If the caller asked for trace
+ * reports, the answer includes those of every node.
  */
 export function respondTraced(
   span: TraceSpan,

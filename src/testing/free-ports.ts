@@ -1,15 +1,15 @@
-/** Ports for programs that can not be asked to choose one themselves. */
+/** Allocates ports for programs that cannot pick a free port themselves. */
 import { createPortAllocator, type PortAllocator } from '../transport/index.ts'
 
 let allocator: PortAllocator | undefined
 
 /**
- * Ports that no other process gets as long as this one runs, neither from here nor for an outgoing
- * connection.
+ * Reserves ports for as long as this process runs. No other process gets them, either from this
+ * allocator or as the local port of an outgoing connection.
  */
 export function freePorts(count: number): Promise<number[]> {
   allocator ??= createPortAllocator()
-  // Not from the range for tests: programs that a test starts take theirs there, and may keep their
-  // locks elsewhere.
+  // Avoid the port range for tests. The programs that a test starts allocate from that range, and
+  // may keep their lock files elsewhere.
   return allocator.allocateMany(count, 'clients')
 }

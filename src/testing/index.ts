@@ -1,6 +1,7 @@
 /**
- * testing: fabrics for tests, on the sockets of this machine. Start at socket-fabric.ts;
- * topology.ts arranges nodes for it and for the simulator.
+ * The testing module provides fabrics for tests that run on this host's real sockets. Start reading
+ * at socket-fabric.ts. topology.ts arranges the nodes, both for these fabrics and for the
+ * simulator.
  */
 
 export { freePorts } from './free-ports.ts'

@@ -1,6 +1,6 @@
 /**
- * A fabric on real sockets, in the process of the test. All that passes between its nodes is what
- * passes between machines; only who can reach whom is decided here, where a node dials.
+ * A fabric on real sockets, in the test's own process. Its nodes exchange exactly what they would
+ * between separate hosts. Only reachability is simulated, at the point where a node dials another.
  */
 import { createRealEnv, silentLog } from '../base/index.ts'
 import {
@@ -21,53 +21,66 @@ import type { Topology } from './topology.ts'
 import { waitUntil } from './wait-until.ts'
 
 export interface SocketFabricOptions {
-  /** Number of nodes, all of which reach one another, or how they are arranged. */
+  /**
+   * Either the number of nodes, which can then all reach one another, or a topology that describes
+   * how they are arranged.
+   */
   readonly nodes: number | Topology
-  /** Settings of every node, or of each; they win over those of the fabric. */
+  /**
+   * The settings for all nodes, or a function that returns them for each node. They override the
+   * fabric's defaults.
+   */
   readonly settings?: SettingsInput | ((index: number) => SettingsInput) | undefined
-  /** Registers what a node offers, before each of its starts. */
+  /** Called before each start of a node, to register what the node offers. */
   readonly prepare?: ((node: Node, index: number) => void) | undefined
-  /** False: no node is started yet. */
+  /** Whether to start the nodes immediately. Defaults to true. */
   readonly start?: boolean | undefined
-  /** Where log lines go, which diagnostics are on, and systems of your own. */
+  /**
+   * Dependencies of the nodes: where log lines go, which diagnostics are enabled, and your own
+   * systems.
+   */
   readonly deps?: Pick<NodeDeps, 'environment' | 'logSink' | 'systems'> | undefined
-  /** Of all nodes: see `defineContract`. */
+  /** The contract for all nodes. See `defineContract`. */
   readonly contract?: Contract | undefined
 }
 
 export interface SocketFabric extends AsyncDisposable {
   readonly size: number
-  /** Nodes that are up. */
+  /** The indexes of the nodes that are running. */
   readonly live: readonly number[]
-  /** The same as objects, in their order. */
+  /** The running nodes, in index order. */
   readonly nodes: readonly Node[]
-  /** @throws Error when it is down */
+  /**
+   * Returns a running node.
+   * @throws {Error} If the node is down.
+   */
   node(index: number): Node
   /**
-   * Where a node listens; the same after a restart.
-   * @throws Error before its first start
+   * Returns the URL on which a node listens. It stays the same after a restart.
+   * @throws {Error} If the node has never been started.
    */
   url(index: number): string
-  /** Starts a node that is down, on the port it had. */
+  /** Starts a node that is down. A restarted node keeps its previous port. */
   start(index: number): Promise<void>
-  /** In good order, with GOODBYE. */
+  /** Stops a node gracefully, so that it sends GOODBYE to the others. */
   stop(index: number): Promise<void>
   /**
-   * Without GOODBYE: the others see its connections end, list it no more, and know its functions
-   * for another ten seconds. Resolves when its port is free.
+   * Stops a node abruptly, without GOODBYE. The others see its connections close and stop listing
+   * it, but keep its functions in their catalogs for another ten seconds. Resolves when the node's
+   * port is free.
    */
   crash(index: number): Promise<void>
   /**
-   * Every group reaches only itself; nodes in none form one more. Connections between groups end.
+   * Partitions the network so that nodes reach only their own group. Nodes that are in no group
+   * form one more group. Connections between groups are closed.
    */
   partition(...groups: readonly (readonly number[])[]): void
   /** Ends the partition. */
   heal(): void
-  /** True when all live nodes list one another and hold the same catalog. */
+  /** Returns whether all running nodes list one another and hold the same catalog. */
   converged(): boolean
   /**
-   * Waits until {@link converged}.
-   * @throws WaitTimeoutError
+   * Waits until {@link converged} returns true. Rejects with `WaitTimeoutError` after `limitMs`.
    */
   agreement(limitMs?: number): Promise<void>
   /** Stops all nodes, also those that are still starting. */
@@ -75,8 +88,8 @@ export interface SocketFabric extends AsyncDisposable {
 }
 
 /**
- * What a test wants of a node that nothing else is said of: quick to find others, and to forget
- * those that crashed, and silent.
+ * The default settings of test nodes. They find each other quickly, forget crashed nodes quickly,
+ * and log almost nothing.
  */
 const SETTINGS: SettingsInput = {
   host: '127.0.0.1',
@@ -91,14 +104,14 @@ interface Place {
   node: Node | undefined
   url: string | undefined
   readonly listeners: Set<Listener>
-  /** Connections it has dialed, and to whom. */
+  /** The connections that the node has dialed, each with the index of its target. */
   readonly dialed: Map<Connection, number>
   island: number
-  /** Nothing leaves it any more. */
+  /** Whether the node has crashed, after which it cannot send anything. */
   isCrashed: boolean
 }
 
-/** Builds a fabric and starts its nodes one after another, unless `start` is false. */
+/** Creates a fabric and starts its nodes one after another, unless `start` is false. */
 export async function createSocketFabric(options: SocketFabricOptions): Promise<SocketFabric> {
   const fabric = new RunningFabric(options)
   if (options.start === false) return fabric
@@ -136,7 +149,7 @@ class RunningFabric implements SocketFabric {
         isCrashed: false,
       }),
     )
-    // Tests take them out of the fabric, as in `indices.map(fabric.url)`.
+    // Bind the methods, because tests pass them around unbound, as in `indices.map(fabric.url)`.
     Object.assign(this, {
       node: this.node.bind(this),
       url: this.url.bind(this),
@@ -207,7 +220,7 @@ class RunningFabric implements SocketFabric {
     at.node = undefined
     at.isCrashed = true
     for (const connection of at.dialed.keys()) connection.close()
-    // With no connection left, the node has nobody to say goodbye to.
+    // With its connections closed, the stopping node cannot send GOODBYE to any other.
     await Promise.all([...[...at.listeners].map((listener) => listener.close()), node.stop()])
     at.listeners.clear()
   }
@@ -275,7 +288,9 @@ class RunningFabric implements SocketFabric {
     }
   }
 
-  /** The sockets of this machine, as far as the topology and partitions allow. */
+  /**
+   * Returns a node's network: this host's sockets, restricted by the topology and any partition.
+   */
   #networkOf(index: number): Network {
     const at = this.#place(index)
     return {
@@ -286,7 +301,7 @@ class RunningFabric implements SocketFabric {
         return listener
       },
       dial: async (url, options) => {
-        // A node that stops dials others to say goodbye.
+        // A stopping node dials others to send GOODBYE, which a crashed node must not do.
         if (at.isCrashed) throw new Error(`node ${index} has crashed in this test`)
         const to = this.#places.findIndex((other) => other.url === url)
         if (to === -1) return this.#sockets.dial(url, options)
@@ -295,7 +310,7 @@ class RunningFabric implements SocketFabric {
         const connection = await this.#sockets.dial(url, options)
         for (const old of at.dialed.keys()) if (!old.isOpen) at.dialed.delete(old)
         at.dialed.set(connection, to)
-        // The partition may have come while it dialed.
+        // A partition may have started while the node was dialing.
         if (!this.#reaches(index, to)) connection.close()
         return connection
       },

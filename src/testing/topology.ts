@@ -1,23 +1,26 @@
 /**
- * How the nodes of a fabric are arranged: who can reach whom, who dials whom, and in which clusters
- * they are.
+ * Describes how the nodes of a fabric are arranged: which can reach each other, which dial which,
+ * and which clusters they belong to.
  */
 import type { SettingsInput } from '../node/index.ts'
 
 export interface Topology {
-  /** Number of nodes. */
+  /** The number of nodes. */
   readonly nodes: number
-  /** Pairs of nodes that can reach each other. Default: all can. */
+  /** The pairs of nodes that can reach each other. By default all of them can. */
   readonly links?: readonly (readonly [number, number])[]
-  /** Nodes that a node dials first. They stand before it, so that they run when it starts. */
+  /**
+   * Returns the nodes that a node dials first. They have lower indexes, so that they are already
+   * running when it starts.
+   */
   seeds(index: number): readonly number[]
-  /** What a node's place demands of its settings. */
+  /** Returns the settings that a node needs for its position in the topology. */
   settings?(index: number): SettingsInput
 }
 
 /**
- * Each node reaches the one before it and the one after it only, so that a call from one end to the
- * other passes all.
+ * Arranges nodes in a line. Each node reaches only its predecessor and its successor, so a call
+ * from one end to the other passes through all of them.
  */
 export function line(nodes: number): Topology {
   return {
@@ -27,7 +30,7 @@ export function line(nodes: number): Topology {
   }
 }
 
-/** A line whose ends reach each other. */
+/** Arranges nodes in a ring: a line whose two ends also reach each other. */
 export function ring(nodes: number): Topology {
   const { links = [], seeds } = line(nodes)
   return {
@@ -37,7 +40,7 @@ export function ring(nodes: number): Topology {
   }
 }
 
-/** Node 0 reaches all others, and they reach only it. */
+/** Arranges nodes in a star. Node 0 reaches all others, and they reach only node 0. */
 export function star(nodes: number): Topology {
   return {
     nodes,
@@ -47,11 +50,11 @@ export function star(nodes: number): Topology {
 }
 
 /**
- * Clusters with bridges between some of them. The nodes are numbered cluster by cluster, in the
- * order in which the clusters are named.
- * @param sizes number of nodes by cluster
- * @param bridges pairs of clusters that are linked. Default: all pairs
- * @throws RangeError for a bridge to a cluster that is not named
+ * Arranges nodes in clusters with bridges between them. The nodes are numbered cluster by cluster,
+ * in the order in which `sizes` lists the clusters.
+ * @param sizes The number of nodes in each cluster, by cluster name.
+ * @param bridges The pairs of clusters that are linked. Defaults to all pairs.
+ * @throws {RangeError} If a bridge names a cluster that is not in `sizes`.
  */
 export function clusters(
   sizes: Readonly<Record<string, number>>,
@@ -70,7 +73,7 @@ export function clusters(
     seeds(index) {
       const own = clusterOf[index] as string
       const first = clusterOf.indexOf(own)
-      // The last node of a cluster dials those clusters that stand before its own.
+      // The last node of a cluster dials the bridged clusters that come before its own.
       const across =
         index === clusterOf.lastIndexOf(own)
           ? bridged(own).map((name) => clusterOf.indexOf(name))
@@ -85,8 +88,8 @@ export function clusters(
 }
 
 /**
- * Settings of a node of `clusterId` that links to nodes of `neighbours`, and carries traffic of
- * `admitted`.
+ * Returns the settings for a node in `clusterId` that has bridges to the clusters in `neighbours`,
+ * and carries traffic of the clusters in `admitted`.
  */
 export function bridgedTo(
   clusterId: string,

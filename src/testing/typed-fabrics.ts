@@ -1,5 +1,6 @@
 /**
- * Test fabrics whose nodes have the types of an API, or the systems that their settings switch on.
+ * Types for test fabrics whose nodes are typed by an API, or by the systems that their settings
+ * enable.
  */
 import type { Callable, FunctionName, FunctionsOf, Implementation } from '../client/for-nodes.ts'
 import type { Client, TypedClient } from '../client/index.ts'
@@ -9,43 +10,52 @@ import type { Fabric, FabricOptions } from '../sim/index.ts'
 import type { SocketFabric, SocketFabricOptions } from './socket-fabric.ts'
 import type { Topology } from './topology.ts'
 
-/** A node that has these systems for sure. */
+/** A node on which these systems are guaranteed to be enabled. */
 export type NodeWith<On extends keyof NamedSystems> = Node & {
   readonly [Name in On]: NonNullable<Node[Name]>
 }
 
 interface WithSettings<S> {
-  /** Settings of every node, or of each; they win over those of the fabric. */
+  /**
+   * The settings for all nodes, or a function that returns them for each node. They override the
+   * fabric's defaults.
+   */
   readonly settings?: S | ((index: number) => S) | undefined
 }
 
 export interface TestOptions<S> extends Omit<FabricOptions, 'nodes' | 'settings'>, WithSettings<S> {
-  /** Number of nodes, or how they are arranged. */
+  /** The number of nodes, or a topology that describes how they are arranged. */
   readonly nodes: number | Topology
 }
 
 export interface SocketOptions<S, N>
   extends Omit<SocketFabricOptions, 'prepare' | 'settings'>,
     WithSettings<S> {
-  /** Registers what a node offers, before each of its starts. */
+  /** Called before each start of a node, to register what the node offers. */
   readonly prepare?: ((node: N, index: number) => void) | undefined
 }
 
 export interface TestFabricOf<N> extends Omit<Fabric<Client>, 'node'> {
-  /** @throws Error when the node is not running */
+  /**
+   * Returns a running node.
+   * @throws {Error} If the node is not running.
+   */
   node(index: number): N
 }
 
 export interface SocketFabricOf<N> extends Omit<SocketFabric, 'node' | 'nodes'> {
-  /** The nodes that are up, in their order. */
+  /** The running nodes, in index order. */
   readonly nodes: readonly N[]
-  /** @throws Error when it is down */
+  /**
+   * Returns a running node.
+   * @throws {Error} If the node is down.
+   */
   node(index: number): N
 }
 
 /**
- * The nodes and clients of a test fabric with the types of an API.
- * @template On the systems that the settings switch on
+ * A test fabric whose nodes and clients take their types from an API.
+ * @template On The systems that the settings enable.
  */
 export interface TypedTestFabric<A, On extends keyof NamedSystems = never>
   extends Omit<Fabric<Client>, 'call' | 'client' | 'node' | 'opening' | 'register'> {

@@ -1,11 +1,11 @@
 /**
- * Longest time between two looks, ms. They begin close together, and grow apart with the time that
- * has passed: looking costs, too.
+ * The maximum interval between two polls. The interval starts short and grows with the elapsed
+ * time, because polling has a cost too.
  */
 const PAUSE_MS_MAX = 100
 /**
- * Long enough for a machine that has other things to do: it only matters when the state never
- * comes.
+ * The default timeout is generous enough for a busy host. It matters only if the state is never
+ * reached.
  */
 const LIMIT_MS = 60_000
 
@@ -14,11 +14,11 @@ export class WaitTimeoutError extends Error {
 }
 
 /**
- * Waits for a state of the real world, where a test would have to guess how long to sleep.
- * @param what names the state in the error
- * @param look returns the state, and undefined or false while it is not there
- * @returns what `look` returned
- * @throws WaitTimeoutError after `limitMs` (60 000)
+ * Polls until a real-time condition holds, so that a test does not have to guess how long to sleep.
+ * Rejects with `WaitTimeoutError` after `limitMs`, which defaults to 60,000 ms.
+ * @param what Describes the awaited state in the error message.
+ * @param look Returns the state once it is reached, and undefined or false until then.
+ * @returns The value that `look` returned.
  */
 export async function waitUntil<T>(
   what: string,

@@ -1,11 +1,11 @@
 /**
- * Circuit breaker (M. Nygard, Release It!, ch. "Stability Patterns"): stops requests to an endpoint
- * that keeps failing, and tries again after a while.
+ * A circuit breaker (M. Nygard, Release It!, ch. "Stability Patterns") stops requests to an
+ * endpoint that keeps failing, and tries again after a while.
  *
- * `closed` lets everything pass and counts consecutive failures; at the threshold it becomes `open`
- * and refuses. The first request after the recovery time turns it `half_open`: trials pass, enough
- * successes close it, any failure opens it again. A success that arrives while it is open closes it
- * at once.
+ * A `closed` breaker allows all requests and counts consecutive failures. At the threshold it
+ * becomes `open` and rejects requests. The first request after the recovery time makes it
+ * `half_open`, which allows trial requests. Enough successful trials close it, and any failure
+ * opens it again. A success that is reported while the breaker is open closes it immediately.
  */
 
 import { type Clock, defined, type LogScope } from '../base/index.ts'
@@ -13,15 +13,18 @@ import { type Clock, defined, type LogScope } from '../base/index.ts'
 export type CircuitState = 'closed' | 'open' | 'half_open'
 
 export interface CircuitBreakerOptions {
-  /** Consecutive failures after which it opens. */
+  /** The number of consecutive failures that opens the breaker. */
   readonly failureThreshold?: number | undefined
-  /** Time after the last failure before a trial is let through, ms. */
+  /** The time from the last failure until a trial request is allowed, in ms. */
   readonly recoveryTimeoutMs?: number | undefined
-  /** Successful trials after which it closes. */
+  /** The number of successful trial requests that closes the breaker. */
   readonly successThreshold?: number | undefined
 }
 
-/** Logs each change: an open breaker explains why nothing is sent. */
+/**
+ * Returns an observer that logs each state change, so that the log explains why nothing is sent
+ * while a breaker is open.
+ */
 export function logChanges(log: LogScope, subject: string): CircuitObserver {
   const own = log.scope('core.transport.circuit_breaker')
   return ({ failures, from, to }) => {
@@ -50,7 +53,7 @@ export class CircuitBreaker {
   readonly #onChange: CircuitObserver
   #state: CircuitState = 'closed'
   #failures = 0
-  /** Successful trials while half open. */
+  /** The number of successful trial requests while half open. */
   #successes = 0
   #failedAtMs = 0
 
@@ -69,8 +72,8 @@ export class CircuitBreaker {
   }
 
   /**
-   * Whether the caller may send now. After the recovery time, this call makes an open breaker half
-   * open.
+   * Returns whether the caller may send a request now. Once the recovery time has passed, this call
+   * moves an open breaker to half open.
    */
   mayExecute(): boolean {
     if (this.#state !== 'open') return true
@@ -95,7 +98,7 @@ export class CircuitBreaker {
     if (this.#state === 'half_open' || (this.#state === 'closed' && isTooMuch)) this.#become('open')
   }
 
-  /** Forgets everything, as for a fresh connection. */
+  /** Closes the breaker and clears its counters, for example for a new connection. */
   reset(): void {
     this.#failures = 0
     this.#successes = 0

@@ -1,6 +1,9 @@
 let numbered = 0
 
-/** Unique within the process; short, for it is in many log lines. */
+/**
+ * Returns a connection id that is unique within the process. It is kept short because it appears in
+ * many log lines.
+ */
 export function nextConnectionId(protocol: string): string {
   return `${protocol}-${++numbered}`
 }

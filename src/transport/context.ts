@@ -1,6 +1,6 @@
 /**
- * Shared by all transports of one process: clock and log, the keep-alive timer, default limits and
- * all counters.
+ * The state shared by all transports of one process: the clock, the log, the keep-alive timer, the
+ * default limits and the counters.
  */
 
 import type { Env, LogScope } from '../base/index.ts'
@@ -9,30 +9,39 @@ import { KeepAlive } from './keep-alive.ts'
 import type { Limits } from './transport.ts'
 
 /**
- * Totals since the process started; open connections are counted by the listeners and the network.
+ * Totals since the process started. Currently open connections are counted by the listeners and the
+ * network instead.
  */
 export class TransportCounters {
   accepted = 0
   dialed = 0
   dialFailures = 0
-  /** Refused before a connection existed: credentials, origin, certificate, or no room. */
+  /**
+   * Connection attempts refused because of their credentials, origin or certificate, or because of
+   * the connection limit.
+   */
   refused = 0
   closed = 0
   messagesSent = 0
   messagesReceived = 0
-  /** Frames, headers included. */
+  /** The number of bytes sent, including frame headers. */
   bytesSent = 0
-  /** Payload only. */
+  /** The number of payload bytes received, excluding frame headers. */
   bytesReceived = 0
-  /** Inbound messages that were not UTF-8. */
+  /** The number of inbound messages that were not valid UTF-8. */
   malformed = 0
-  /** Connections closed for an inbound message or stream over the limit. */
+  /**
+   * The number of connections closed because an inbound message or stream exceeded the size limit.
+   */
   oversized = 0
   slowConsumers = 0
   keepAliveTimeouts = 0
   /** How often reading from a client was paused because it did not read its answers. */
   backpressurePauses = 0
-  /** Exceptions thrown by the receiver of a message; each is logged and the connection kept. */
+  /**
+   * The number of exceptions thrown by message handlers. Each one is logged, and the connection
+   * stays open.
+   */
   handlerFailures = 0
 }
 

@@ -1,6 +1,6 @@
 /**
- * One attempt to connect. It ends once: with a connection, an error, the abort of its caller or its
- * timeout, whichever comes first.
+ * One attempt to connect. It ends exactly once, when it connects, fails, is aborted by the caller
+ * or times out, whichever comes first.
  */
 import type { Cancel } from '../base/index.ts'
 import { CONNECT_TIMEOUT_MS } from './constants.ts'
@@ -8,7 +8,7 @@ import type { TransportContext } from './context.ts'
 import type { DialOptions } from './transport.ts'
 
 export interface DialAttemptInit {
-  /** Ends what the attempt has begun. */
+  /** Releases whatever the attempt has opened so far. */
   discard(): void
   timeoutError(): Error
   reject(error: unknown): void
@@ -27,13 +27,17 @@ export class DialAttempt {
   ) {
     this.#init = init
     this.#signal = signal
-    // After what has come meanwhile: this process may be late itself.
+    // Process pending I/O before failing. This process may itself be running late, and the reply
+    // may already have arrived.
     const expire = (): void => void setImmediate(() => this.fail(init.timeoutError()))
     this.#cancelTimeout = env.timers.after(connectTimeoutMs, expire)
     signal?.addEventListener('abort', this.#onAbort)
   }
 
-  /** Called when there is a connection. False: the attempt has failed before. */
+  /**
+   * Ends the attempt. The dialer calls this once it is connected. Returns false if the attempt has
+   * already failed.
+   */
   settle(): boolean {
     if (this.#isSettled) return false
     this.#isSettled = true

@@ -1,10 +1,10 @@
 /**
- * The health of a connection as one number between 0 and 1, and that of an endpoint, from its
+ * Computes a health score between 0 and 1 for a connection, and for an endpoint from its
  * connections.
  *
- * The score weighs success over the whole life (0.4), speed (up to 0.3), success in the last five
- * minutes (0.2) and steadiness of the latency (0.1). Everything is computed from what was recorded;
- * an unused connection scores 1.
+ * The score is a weighted sum of the lifetime success rate (0.4), low latency (up to 0.3), the
+ * success rate in the last five minutes (0.2) and the stability of the latency (0.1). It depends
+ * only on the recorded operations. An unused connection scores 1.
  */
 
 import { BoundedQueue, type Clock, SlidingWindow } from '../base/index.ts'
@@ -12,11 +12,11 @@ import { latencyShare, mean, steadiness } from './latency-rating.ts'
 
 /** The measurements behind a score. */
 interface HealthFacts {
-  /** Successes among all operations ever, 0 to 1. */
+  /** The success rate of all operations so far, from 0 to 1. */
   readonly lifetimeSuccess: number
-  /** Successes among those of the last five minutes; 1 without any. */
+  /** The success rate of the operations in the last five minutes, or 1 if there were none. */
   readonly recentSuccess: number
-  /** The latest latencies, ms. */
+  /** The most recent latencies, in ms. */
   readonly latenciesMs: readonly number[]
 }
 
@@ -31,9 +31,9 @@ export function healthScore(facts: HealthFacts): number {
 }
 
 export interface HealthOptions {
-  /** How long a computed score is reused, ms. */
+  /** How long a computed score is cached, in ms. */
   readonly scoreCacheMs?: number | undefined
-  /** Operations and latencies that are kept. */
+  /** The number of recent operations and latencies to keep. */
   readonly operationsMax?: number | undefined
 }
 
@@ -97,7 +97,7 @@ export class ConnectionHealth {
     return this.#score
   }
 
-  /** Over the remembered latencies; 0 without any. */
+  /** Returns the mean of the recent latencies, or 0 if there are none. */
   averageLatencyMs(): number {
     return this.#latencies.length === 0 ? 0 : mean([...this.#latencies])
   }
@@ -105,20 +105,23 @@ export class ConnectionHealth {
 
 export interface EndpointHealthSnapshot {
   readonly endpoint: string
-  /** Mean of the connections' scores; 1 without any. */
+  /** The mean score of the connections, or 1 if there are none. */
   readonly health_score: number
-  /** Score at least 0.8, at least 0.5, below. */
+  /**
+   * Connections with a score of at least 0.8 are healthy, those from 0.5 up to 0.8 are degraded,
+   * and those below 0.5 have failed.
+   */
   readonly healthy_connections: number
   readonly degraded_connections: number
   readonly failed_connections: number
-  /** Mean latency weighted by operations. */
+  /** The mean latency of the connections, weighted by their number of operations. */
   readonly average_latency_ms: number
   readonly error_rate_percent: number
   readonly total_operations_last_hour: number
   readonly active_connections: number
-  /** Ever, closed ones included. */
+  /** The number of connections ever opened, including closed ones. */
   readonly total_connections: number
-  /** Unix time of this snapshot, seconds. */
+  /** The time of this snapshot, in Unix seconds. */
   readonly last_health_check: number
 }
 
@@ -143,7 +146,7 @@ export class EndpointHealth {
     return health
   }
 
-  /** Removes a closed connection and its numbers. */
+  /** Removes a closed connection and its statistics. */
   close(connectionId: string): void {
     this.#connections.delete(connectionId)
   }

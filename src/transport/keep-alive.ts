@@ -1,13 +1,13 @@
 /**
- * Keep-alive of thousands of connections with one timer.
+ * Runs the keep-alive of thousands of connections on one timer.
  *
- * Each connection knows when its next ping is due and since when it has waited for a pong; one
- * periodic timer checks them all. The first ping of a connection is sent at a random point of the
+ * Each connection tracks when its next ping is due and how long it has been waiting for a pong, and
+ * one periodic timer checks them all. A connection's first ping is sent at a random point in the
  * interval, so that connections opened together are not pinged together.
  *
- * Time is counted by this timer, not by the clock. If this process itself stood still (a long
- * computation, a suspended machine), the pongs wait unread in the kernel, and the peers are not at
- * fault.
+ * Time is counted by the runs of this timer, not read directly from the clock. If this process was
+ * frozen, by a long computation or a suspended machine, the pongs are waiting unread in the kernel
+ * and the peers must not be timed out.
  */
 
 import type { Cancel, Env } from '../base/index.ts'
@@ -15,13 +15,16 @@ import type { Cancel, Env } from '../base/index.ts'
 export interface KeepAliveSubject {
   readonly pingIntervalMs: number
   readonly pongTimeoutMs: number
-  /** Does whatever is due at `nowMs`, in the time that {@link KeepAlive} counts. */
+  /**
+   * Performs the pings and timeouts that are due at `nowMs`, which is in the time counted by
+   * {@link KeepAlive}.
+   */
   sweep(nowMs: number): void
 }
 
-/** Longest time between two checks, ms: how late a ping or a timeout may come. */
+/** The maximum time between two checks, in ms. It bounds how late a ping or a timeout can be. */
 const SWEEP_MS_MAX = 1_000
-/** Checks per shortest period of any subject. */
+/** The number of checks within the shortest ping interval or pong timeout of any connection. */
 const SWEEPS_PER_PERIOD = 4
 
 export class KeepAlive {
@@ -29,7 +32,10 @@ export class KeepAlive {
   readonly #subjects = new Set<KeepAliveSubject>()
   #periodMs = Number.POSITIVE_INFINITY
   #cancel: Cancel | undefined
-  /** How long this process was running and checking. */
+  /**
+   * The keep-alive time, which advances only while this process is running and performing its
+   * checks.
+   */
   #nowMs = 0
   #sweptAtMs = 0
 
@@ -37,7 +43,7 @@ export class KeepAlive {
     this.#env = env
   }
 
-  /** Starts watching and returns when the first ping is due. */
+  /** Starts watching a connection and returns the time at which its first ping is due. */
   add(subject: KeepAliveSubject): number {
     this.#subjects.add(subject)
     const wanted = Math.min(

@@ -1,9 +1,12 @@
-/** How much the latencies of a connection add to its health. */
+/** Computes how much a connection's latencies contribute to its health score. */
 
-/** Fewer say nothing about steadiness. */
+/** The minimum number of samples needed to judge how steady the latency is. */
 const SAMPLES_MIN = 10
 
-/** 0.30 below 10 ms mean (and without samples), 0.25 below 50, 0.15 below 200, else 0.05. */
+/**
+ * Returns the latency part of the health score. It is 0.30 for a mean below 10 ms or no samples,
+ * 0.25 below 50 ms, 0.15 below 200 ms, and 0.05 otherwise.
+ */
 export function latencyShare(latenciesMs: readonly number[]): number {
   if (latenciesMs.length === 0) return 0.3
   const meanMs = mean(latenciesMs)
@@ -13,8 +16,8 @@ export function latencyShare(latenciesMs: readonly number[]): number {
 }
 
 /**
- * 1 minus the coefficient of variation, with everything below 0.1 counted as steady; 1 while there
- * are fewer than ten samples.
+ * Returns 1 minus the coefficient of variation of the latencies. Returns 1 if the coefficient is
+ * below 0.1 or there are fewer than ten samples.
  */
 export function steadiness(latenciesMs: readonly number[]): number {
   if (latenciesMs.length < SAMPLES_MIN) return 1

@@ -1,6 +1,6 @@
 /**
- * The common part of all listeners: binds an address, tracks its connections, and closes them at
- * the end.
+ * The code shared by all listeners. It binds an address, tracks the accepted connections, and
+ * closes them on shutdown.
  */
 
 import type { AddressInfo, Server } from 'node:net'
@@ -13,9 +13,11 @@ import { TLS_VERSION_MIN, watchCertificates } from './security/tls.ts'
 import type { Connection, Listener, ListenOptions } from './transport.ts'
 
 /**
- * Starts listening, and renews the certificates of the server when their files change.
- * @param ended closes what the server itself keeps open
- * @throws TransportConnectionError naming the address: in use, not ours, or not permitted
+ * Starts listening, and reloads the server's certificates when their files change. Rejects with a
+ * TransportConnectionError that names the address if it is in use, is not an address of this host,
+ * or needs a permission that the process lacks.
+ * @param ended Called when the listener is closed, to close anything that the server itself keeps
+ *   open.
  */
 export async function startListener(
   context: TransportContext,
@@ -76,12 +78,13 @@ function bind(server: Server, options: ListenOptions): Promise<void> {
       )
     }
     server.once('error', onError)
-    // Unless it is meant to be shared with other processes, a port conflict must show.
+    // Bind exclusively, so that a port conflict is reported, unless the port is meant to be shared
+    // with other processes.
     const exclusive = options.isShared !== true
     server.listen({ host: options.host, port: options.port, exclusive }, () => {
       server.off('error', onError)
-      // In a later turn: a program that starts many nodes one after another would otherwise let
-      // none of them accept a connection meanwhile.
+      // Resolve in a later turn of the event loop. Otherwise, while an application starts many
+      // nodes in a row, none of them could accept a connection.
       setImmediate(resolve)
     })
   })
@@ -89,7 +92,7 @@ function bind(server: Server, options: ListenOptions): Promise<void> {
 
 /** The connections of one listener. */
 export class AcceptedConnections {
-  /** By their ids. */
+  /** The open connections, by id. */
   readonly #open = new Map<string, Connection>()
   #total = 0
   #closing = false
@@ -122,7 +125,7 @@ export class AcceptedConnections {
     if (this.#open.size === 0) this.#whenEmpty?.()
   }
 
-  /** Closes every connection and resolves when the last is gone. */
+  /** Closes every connection and resolves when the last one has closed. */
   closeAll(): Promise<void> {
     this.#closing = true
     if (this.#open.size === 0) return Promise.resolve()

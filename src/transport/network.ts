@@ -1,5 +1,6 @@
 /**
- * The real network: one object per process that listens and dials, whatever the scheme.
+ * The network implementation that uses real sockets. One object per process listens and dials for
+ * every URL scheme.
  */
 
 import type { Env } from '../base/index.ts'
@@ -28,7 +29,7 @@ export interface NetworkSnapshot extends Readonly<TransportCounters> {
     readonly connections: number
     readonly connectionsTotal: number
   }[]
-  /** Open connections this process dialed. */
+  /** The number of open connections that this process dialed. */
   readonly dialedOpen: number
   /** Bytes waiting in the outbound buffers of all dialed connections. */
   readonly dialedBufferedBytes: number
@@ -45,7 +46,7 @@ export interface SocketNetwork extends Network {
 
 export interface SocketNetworkOptions {
   readonly env: Env
-  /** Defaults for every listener and dial. */
+  /** The default limits for every listener and outgoing connection. */
   readonly limits?: Partial<Limits>
 }
 

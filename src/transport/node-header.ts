@@ -1,14 +1,14 @@
 /**
- * A node that connects says who it is, so that one with a wrong credential can be named. Nobody
- * believes it for more than that.
+ * The header in which a connecting node identifies itself, so that a node with a wrong credential
+ * can be named in reports. The value is not verified and is trusted for nothing else.
  */
 const HEADER = 'x-mpreg-node'
-/** URL, and the name in the encoding of URLs. */
+/** The header value is the node's URL, optionally followed by its percent-encoded name. */
 const VALUE = /^(\w{2,5}:\/\/[\w.:[\]-]{1,260})(?: ([\w.~!*'()%-]{1,300}))?$/
 
 export interface NodeIdentity {
   readonly url: string
-  /** Empty: none was given. */
+  /** The name of the node, or an empty string if it sent none. */
   readonly name: string
 }
 
@@ -18,7 +18,10 @@ export function nodeHeader(node: NodeIdentity | undefined): Readonly<Record<stri
   return VALUE.test(value) ? { [HEADER]: value } : {}
 }
 
-/** Undefined: it is no node, or one of a release that does not say so. */
+/**
+ * Reads the node's identity from the headers. Returns undefined if the remote side is not a node,
+ * or runs a release that does not send the header.
+ */
 export function nodeIn(headers: Readonly<Record<string, string>>): NodeIdentity | undefined {
   const [, url, name = ''] = VALUE.exec(headers[HEADER] ?? '') ?? []
   if (url === undefined) return undefined

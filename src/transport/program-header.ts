@@ -1,12 +1,15 @@
 /**
- * A client that connects says which program it belongs to, so that operators know whom they see.
- * Nobody believes it for more than that.
+ * The header in which a connecting client names its application, so that operators can tell clients
+ * apart. The value is not verified and is trusted for nothing else.
  */
 const HEADER = 'x-mpreg-program'
-/** Program and host in the encoding of URLs: `mailer/4711@host-3`. */
+/**
+ * The header value has the form `mailer/4711@host-3`, with the application and host names
+ * percent-encoded.
+ */
 const VALUE = /^([\w.~!*'()%-]{1,300})\/(\d{1,10})@([\w.~!*'()%-]{1,300})$/
 
-/** A running program, as its machine knows it. */
+/** Identifies a client process by its application name, process id and host. */
 export interface DialingProgram {
   readonly program: string
   readonly pid: number
@@ -24,7 +27,10 @@ export function programHeader(
   return VALUE.test(value) ? { [HEADER]: value } : {}
 }
 
-/** Undefined: it did not say, as over TCP and from browsers. */
+/**
+ * Reads the client's process identity from the headers. Returns undefined if the client did not
+ * send it, as is the case over TCP and from browsers.
+ */
 export function dialingProgram(
   headers: Readonly<Record<string, string>>,
 ): DialingProgram | undefined {

@@ -1,6 +1,6 @@
 /**
- * A connection that comes back: dials, redials with growing, jittered delays, and reports each
- * attempt to its owner.
+ * Keeps a connection open by redialing with growing, jittered delays, and reports the outcome of
+ * each attempt to its owner.
  *
  * ```ts
  * const link = new Reconnector({ env, dial: (signal) => network.dial(url, { signal }) }, {
@@ -10,8 +10,8 @@
  * link.start()
  * ```
  *
- * A connection that ends soon after it was made counts as a failed attempt: a server that accepts
- * and drops at once must not be flooded with dials.
+ * A connection that ends soon after it was opened counts as a failed attempt, so that a server that
+ * accepts connections and drops them at once is not flooded with dials.
  */
 
 import type { Cancel, Env } from '../base/index.ts'
@@ -25,18 +25,21 @@ export interface ReconnectorDeps {
 }
 
 export interface ReconnectorOptions {
-  /** Receivers for a fresh connection; called before its first message. */
+  /**
+   * Returns the handlers for a new connection. It is called before the connection's first message.
+   */
   handlers(connection: Connection): ConnectionHandlers
   /**
-   * An attempt failed or the connection ended, and the next attempt has to wait.
-   * @param closed how it ended; undefined after an attempt that failed
+   * Called when an attempt has failed or the connection has ended, and the wait for the next
+   * attempt begins.
+   * @param closed How the connection ended, or undefined after a failed attempt.
    */
   onWaiting(error: Error, closed: CloseInfo | undefined): void
 }
 
 /**
- * A connection that lived this long resets the count of failures, ms. A server that drops every new
- * one must not reach it.
+ * A connection that has lasted this many ms resets the failure count. The time must be long enough
+ * that a server that drops every new connection never reaches it.
  */
 const STABLE_MS = 5_000
 
@@ -44,10 +47,10 @@ export class Reconnector {
   readonly #deps: ReconnectorDeps
   readonly #options: ReconnectorOptions
   #connection: Connection | undefined
-  /** Ends the present attempt. */
+  /** Aborts the current attempt. */
   #abort: AbortController | undefined
   #cancelWait: Cancel | undefined
-  /** Failed attempts in a row. */
+  /** The number of consecutive failed attempts. */
   #failures = 0
   #isStopped = false
 
@@ -56,12 +59,12 @@ export class Reconnector {
     this.#options = options
   }
 
-  /** Called once. */
+  /** Starts dialing. Call this only once. */
   start(): void {
     void this.#attempt()
   }
 
-  /** Closes the connection, and dials no more. */
+  /** Closes the connection and stops redialing. */
   stop(): void {
     this.#isStopped = true
     this.#cancelWait?.()
@@ -70,7 +73,10 @@ export class Reconnector {
     this.#connection = undefined
   }
 
-  /** Shortens the present wait, for an owner who knows that another server is there. */
+  /**
+   * Replaces the current wait with `delayMs` and resets the backoff. The owner calls this when it
+   * knows that another server is available.
+   */
   retryAfter(delayMs: number): void {
     if (this.#isStopped || this.#connection !== undefined) return
     this.#cancelWait?.()

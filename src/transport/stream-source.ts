@@ -1,15 +1,21 @@
-/** Sources of streamed messages: a whole text or byte string, or its pieces. */
+/**
+ * Helpers for the source of a streamed message, which is a whole string or byte array, or a
+ * sequence of chunks.
+ */
 
 import { MessageTooLargeError } from './errors.ts'
 import type { StreamSource } from './transport.ts'
 
-/** A source whose size is known before the first byte is sent. */
+/**
+ * Returns the bytes of a source that is a whole string or byte array, whose size is known in
+ * advance. Returns undefined for a sequence of chunks.
+ */
 export function wholeOf(source: StreamSource): Buffer | undefined {
   if (typeof source === 'string') return Buffer.from(source)
   return source instanceof Uint8Array ? bytesOf(source) : undefined
 }
 
-/** The bytes of one piece; a piece that is bytes already is not copied. */
+/** Converts a chunk to a Buffer. A chunk that is already a byte array is not copied. */
 export function bytesOf(piece: string | Uint8Array): Buffer {
   return typeof piece === 'string'
     ? Buffer.from(piece)
@@ -17,8 +23,8 @@ export function bytesOf(piece: string | Uint8Array): Buffer {
 }
 
 /**
- * The whole source as one text.
- * @throws MessageTooLargeError as soon as it exceeds `bytesMax`.
+ * Collects the whole source into one string. Rejects with MessageTooLargeError as soon as the
+ * chunks exceed `bytesMax`.
  */
 export async function collectStream(source: StreamSource, bytesMax: number): Promise<string> {
   const whole = wholeOf(source)
@@ -26,7 +32,7 @@ export async function collectStream(source: StreamSource, bytesMax: number): Pro
   const parts: Buffer[] = []
   let bytes = 0
   for await (const piece of source as AsyncIterable<string | Uint8Array>) {
-    // A producer may fill the same buffer again for its next piece.
+    // Copy the chunk, because the producer may reuse its buffer for the next one.
     const part = Buffer.from(piece as string)
     bytes += part.length
     if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax)

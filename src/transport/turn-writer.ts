@@ -1,37 +1,36 @@
 /**
- * The outbound half of a connection: many sends, few writes.
+ * The outbound half of a connection, which batches many sends into few writes.
  *
- * A system call costs more than encoding a small message, so the messages of one turn of the event
- * loop are written together. They are encoded one after another into one buffer, which is written
- * when the turn ends: after all messages of the inbound chunk have been handled and all promise
- * continuations they caused have run. A single request or answer does not wait: the first message
- * of a turn is written at once, unless the previous turn had several.
+ * A system call costs more than encoding a small message, so the messages of one event loop turn
+ * are written together. They are encoded one after another into one buffer. The buffer is written
+ * when the turn ends, after all messages of the inbound chunk have been handled and all resulting
+ * promise continuations have run. A single request or reply is not delayed: the first message of a
+ * turn is written at once, unless the previous turn had several.
  *
- * A turn with many messages writes a piece now and then, so that the other side can start on it
- * while the rest is encoded. Without that, a client and a server with full pipelines take turns,
- * and one of two cores is always idle.
+ * A turn with many messages also writes partial batches, so that the remote side can start on them
+ * while the rest is being encoded. Otherwise a client and a server with full pipelines would
+ * alternate, and one of their two cores would always be idle.
  *
- * Nothing is allocated per message. Texts are encoded into pooled buffers, and a buffer returns to
- * the pool as soon as the kernel has taken everything (`writableLength` is 0); only a busy socket
- * keeps its buffer.
- *
- * An idle connection holds no buffer here.
+ * Nothing is allocated per message. Messages are encoded into pooled buffers, and a buffer returns
+ * to the pool as soon as the kernel has accepted all of it (`writableLength` is 0). Only a busy
+ * socket keeps its buffer, and an idle connection holds none.
  */
 
 /** How one kind of connection frames a text. */
 export interface Framing {
-  /** Most bytes a frame adds to its payload. */
+  /** The maximum number of bytes that a frame adds to its payload. */
   readonly headerBytesMax: number
   /**
-   * Writes one whole frame at `offset` and returns where it ends. `target` has room for
-   * {@link headerBytesMax} plus the payload. `bytes` is the UTF-8 length of `text`, or -1 when it
-   * was not counted yet and there is room for three bytes a UTF-16 unit.
+   * Writes one complete frame at `offset` and returns the offset of its end. `target` has room for
+   * {@link headerBytesMax} plus the payload. `bytes` is the UTF-8 length of `text`, or -1 if that
+   * has not been computed. In that case `target` has room for three bytes per UTF-16 code unit.
    */
   encode(text: string, bytes: number, target: Buffer, offset: number): number
 }
 
 /**
- * The parts of a socket that are needed; `net.Socket`, `tls.TLSSocket` and any `Duplex` have them.
+ * The part of the socket interface that the writer needs. `net.Socket`, `tls.TLSSocket` and any
+ * `Duplex` implement it.
  */
 export interface ByteSink {
   readonly writableLength: number
@@ -39,18 +38,19 @@ export interface ByteSink {
 }
 
 /**
- * One batch, bytes: as much as a kernel socket buffer takes at once, and small enough to keep a few
- * dozen.
+ * The size of a batch buffer, in bytes. It is as much as a kernel socket buffer accepts at once,
+ * and small enough to keep a few dozen in a pool.
  */
 export const BATCH_BYTES = 64 * 1024
 /**
- * A batch is written at this size already if the kernel takes it: large enough to be worth a system
- * call.
+ * A batch is written early once it reaches this size, unless the socket is busy. This many bytes
+ * are worth a system call.
  */
 const PIECE_BYTES = 8 * 1024
 /**
- * Buffers kept for reuse, and connections that may hold one before all are flushed early. This
- * bounds the memory of a fan-out to thousands.
+ * The maximum number of pooled buffers. It is also the number of connections that may hold a buffer
+ * before all of them are flushed early. This bounds the memory used by a fan-out to thousands of
+ * connections.
  */
 const BATCHES_MAX = 64
 
@@ -59,9 +59,12 @@ export class TurnWriter {
   readonly #framing: Framing
   #batch: Buffer | undefined
   #used = 0
-  /** Messages of this turn. */
+  /** The number of messages sent in this turn. */
   #sent = 0
-  /** The last turn had no more than one message, so the first of this one is likely alone, too. */
+  /**
+   * True if the previous turn had at most one message, in which case the first message of this turn
+   * is probably the only one too.
+   */
   #quiet = true
   /** Frames that wait for the end of a stream (see {@link hold}). */
   #held: Uint8Array[] | undefined
@@ -72,7 +75,7 @@ export class TurnWriter {
     this.#framing = framing
   }
 
-  /** Bytes the kernel has not taken yet. */
+  /** The number of bytes that the kernel has not accepted yet. */
   get bufferedBytes(): number {
     return this.#sink.writableLength + this.#used + this.#heldBytes
   }
@@ -100,14 +103,15 @@ export class TurnWriter {
     this.#sent++
     const isLone = this.#sent === 1 && this.#quiet
     if ((isLone || end >= PIECE_BYTES) && this.#sink.writableLength === 0) this.flush()
-    // After the write: the other side is at work meanwhile.
+    // The end of the turn is scheduled after the write, so that the remote side can already start
+    // working.
     openTurn()
     return end - start
   }
 
   /**
-   * Queues one frame that is encoded already, in order with everything sent before. The caller must
-   * not use the buffer any more.
+   * Queues an already encoded frame after everything sent before it. The caller must not use the
+   * buffer afterwards.
    */
   sendFrame(frame: Uint8Array): void {
     if (this.#held !== undefined) {
@@ -132,7 +136,8 @@ export class TurnWriter {
     }
     const sink = this.#sink
     if (sink.writableLength !== 0 && used < BATCH_BYTES / 2) {
-      // The socket is busy and will keep the bytes for a while: keep no more than needed.
+      // The socket is busy and will hold the bytes for a while, so give it an exact-size copy and
+      // return the large buffer to the pool.
       sink.write(Buffer.from(batch.subarray(0, used)))
       batches.push(batch)
       return
@@ -148,7 +153,10 @@ export class TurnWriter {
     this.#sent = 0
   }
 
-  /** Until {@link release}, messages wait: a stream writes its bytes to the sink directly. */
+  /**
+   * Holds back all messages until {@link release} is called, so that a stream can write its bytes
+   * directly to the sink.
+   */
   hold(): void {
     this.flush()
     this.#held = []
@@ -184,16 +192,16 @@ export class TurnWriter {
 
 /** True from the first message of a turn to the turn's end. */
 let turnOpen = false
-/** Writers with a batch, in the order they opened it. */
+/** The writers that have an open batch, in the order in which they opened it. */
 const open: TurnWriter[] = []
-/** Buffers waiting for their next use. */
+/** The pool of free batch buffers. */
 const batches: Buffer[] = []
 
 function openTurn(): void {
   if (turnOpen) return
   turnOpen = true
-  // A tick callback runs before promise continuations, so the detour by a microtask puts the end of
-  // the turn after all of them.
+  // A `nextTick` callback would run before the promise continuations. Scheduling it from a
+  // microtask makes the turn end after all of them.
   queueMicrotask(armEndOfTurn)
 }
 

@@ -1,24 +1,25 @@
 /**
- * Errors: one class per cause, a stable `code`, and a sentence that says what happened, to what,
- * and what to do next. The RPC error object and its numbers are what crosses the wire; the classes
- * are what code catches.
+ * The package's error classes. There is one class per cause, each with a stable `code` and a
+ * message that says what happened, what it happened to, and what to do next. The RPC error object
+ * and its numeric codes are what is sent on the wire, and the classes are what code catches.
  */
 
 import { describeThrown } from '../base/index.ts'
 
-/** Base of every error this package throws on purpose. */
+/** The base class of every error that this package throws deliberately. */
 export abstract class MpregError extends Error {
   abstract readonly code: string
 }
 
-/** An invalid argument or option. Nothing was done with it. */
+/** An argument or option is invalid. The operation was not performed. */
 export class InvalidOptionError extends MpregError {
   override readonly name = 'InvalidOptionError'
   readonly code = 'invalid_option'
 }
 
 /**
- * A function that handles a message of a queue did not end in its time. The message goes to others.
+ * The handler of a queue message did not finish within its timeout. The message is redelivered to
+ * other consumers.
  */
 export class HandlerTimeoutError extends MpregError {
   override readonly name = 'HandlerTimeoutError'
@@ -34,13 +35,16 @@ export interface RpcErrorObject {
   readonly code: number
   readonly message: string
   readonly details: unknown
-  /** Optional: candidates and reasons of a decision. Readers that do not know it ignore it. */
+  /**
+   * The candidates and reasons behind a decision, if the node provides them. Readers that do not
+   * know this member ignore it.
+   */
   readonly explanation?: unknown
 }
 
 /**
- * Numbers of RPC errors. Two of them have two meanings on the wire; the message shows which one is
- * meant.
+ * The numeric codes of RPC errors. Two of them have more than one meaning on the wire, and the
+ * message shows which is meant.
  */
 export const RPC_CODES = {
   /** A `server` frame with an unknown `what`. */
@@ -48,33 +52,36 @@ export const RPC_CODES = {
   commandNotFound: 1001,
   /** Handling a `server` frame failed. */
   internal: 1002,
-  /** The function raised, the request is malformed, or a peer was refused. */
+  /** The function threw an error, the request is malformed, or a peer was refused. */
   executionFailed: 1003,
   /** The request's deadline passed, or the frame has an unknown role. */
   timedOut: 1004,
   /** The caller may not run this function. */
   forbidden: 403,
   rateLimited: 429,
-  /** A bounded queue of the node is full; the details say when to try again. */
+  /** One of the node's bounded queues is full. The details say when to retry. */
   overloaded: 503,
   unset: -1,
 } as const
 
 /**
- * A failure that is sent as it is. Handlers throw it to answer with their own code, message and
- * details; the client throws it for every error response.
+ * An error that is sent to the caller unchanged. A handler throws it to respond with its own code,
+ * message and details. The client throws it for every error response.
  */
 export class RpcError extends MpregError {
   override readonly name: string = 'RpcError'
   readonly code: string
-  /** The number on the wire. */
+  /** The numeric error code used on the wire. */
   readonly rpcCode: number
   readonly details: unknown
   /** Candidates and reasons, if the node explained its decision. */
   readonly explanation?: unknown
   readonly #wireMessage: string
 
-  /** @param message of the thrown error, if it says more than the one on the wire */
+  /**
+   * @param message The message of the thrown error, if it should say more than the message on the
+   *   wire.
+   */
   constructor(
     error: { code: number; message: string; details?: unknown; explanation?: unknown },
     message: string = error.message,
@@ -105,8 +112,8 @@ const CODE_NAMES = new Map<number, string>([
 ])
 
 /**
- * A frame that is JSON but invalid for its role. `where` is the path of the first invalid member,
- * `what` its fault: "is required".
+ * Thrown for a frame that is valid JSON but invalid for its role. `where` is the path of the first
+ * invalid member, and `what` describes the problem, for example "is required".
  */
 export class FrameError extends MpregError {
   override readonly name = 'ValidationError'
@@ -120,15 +127,18 @@ export class FrameError extends MpregError {
     this.what = what
   }
 
-  /** The same fault, reported by the value that contains the invalid one as `member`. */
+  /**
+   * Returns the same error with `member` prepended to its path, as the enclosing value reports it.
+   */
   within(member: string | number): FrameError {
     return new FrameError(this.where === '' ? String(member) : `${member}.${this.where}`, this.what)
   }
 }
 
 /**
- * `<ErrorClass>: <text>` for any thrown value: the last line of an execution error's details. One
- * line, at most as long as a message may be.
+ * Formats any thrown value as `<ErrorClass>: <text>`, which is the last line of an execution
+ * error's details. The result is a single line, and the text is truncated to the maximum length of
+ * an error message.
  */
 export function errorLine(error: unknown): string {
   const { message, name } = describeThrown(error)

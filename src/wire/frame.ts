@@ -1,4 +1,4 @@
-/** Reads a frame far enough to know its role. */
+/** Reads a frame far enough to determine its role. */
 import { nestsDeeper, tooDeep } from './codec/carried-text.ts'
 import { JSON_DEPTH_MAX } from './codec/json.ts'
 import { FrameError } from './errors.ts'
@@ -13,15 +13,15 @@ export interface Frame {
 const NOT_JSON = Symbol('not JSON')
 
 /**
- * The nesting of frames this long is checked before they are parsed: a parser takes ten times as
- * long for brackets as for text. In shorter frames only the parts that are passed on are checked,
- * by the code that does so.
+ * Frames longer than this have their nesting depth checked before they are parsed, because brackets
+ * take ten times as long to parse as text. In shorter frames only the forwarded parts are checked,
+ * by the code that forwards them.
  */
 const LONG_FRAME_CHARACTERS = 64 * 1024
-/** The nesting that frames of all roles add around the values they carry. */
+/** The maximum nesting that a frame of any role adds around the values that it carries. */
 const ENVELOPE_LEVELS = 10
 
-/** @throws FrameError when the text is not JSON, or JSON but no object, or nests too deep */
+/** @throws {FrameError} If the text is not JSON, is not an object, or is nested too deeply. */
 export function parseFrame(text: string): Frame {
   if (text.length > LONG_FRAME_CHARACTERS && nestsDeeper(text, JSON_DEPTH_MAX + ENVELOPE_LEVELS))
     throw tooDeep('')
@@ -44,15 +44,15 @@ const FABRIC_MESSAGE_HEAD = '{"role":"fabric-message",'
 const FABRIC_MESSAGE_FRAME: Frame = Object.freeze({ role: 'fabric-message' })
 const FABRIC_BUNDLE_HEAD = '{"role":"fabric-bundle",'
 const FABRIC_BUNDLE_FRAME: Frame = Object.freeze({ role: 'fabric-bundle' })
-/** Of a probe or its answer, which {@link decodeGossip} reads from the text. */
+/** The start of a SWIM probe or ack, which {@link decodeGossip} reads directly from the text. */
 const PROBE_HEAD = '{"role":"fabric-gossip","payload":{"message_id":"probe_'
 const PROBE_FRAME: Frame = Object.freeze({ role: 'fabric-gossip' })
 
 /**
- * Like {@link parseFrame}, but of a `fabric-message` or `fabric-bundle` only the role is read: a
- * node that passes it on needs neither its payload nor that it is valid JSON throughout. The same
- * holds for a probe.
- * @throws FrameError
+ * Like {@link parseFrame}, but returns only the role for a `fabric-message`, a `fabric-bundle` or a
+ * SWIM probe. A node that forwards a message or bundle needs neither its payload nor the guarantee
+ * that all of it is valid JSON.
+ * @throws {FrameError} In the same cases as `parseFrame`, for all other frames.
  */
 export function glanceAtFrame(text: string): Frame {
   if (text.startsWith(FABRIC_MESSAGE_HEAD)) return FABRIC_MESSAGE_FRAME

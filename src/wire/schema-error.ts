@@ -1,6 +1,6 @@
 /**
- * Checks a value with a schema of the program, and the error for one that does not fit. The error
- * crosses the wire with its paths.
+ * Validates a value against an application's schema, and defines the error for a value that does
+ * not match. The error is sent over the wire together with the paths of its issues.
  */
 import {
   isThenable,
@@ -12,30 +12,34 @@ import { RpcError, type RpcErrorObject } from './errors.ts'
 
 export interface SchemaIssue {
   /**
-   * To the wrong field, from the name of the parameter or from `payload`: `['order', 'items', 0,
-   * 'count']`.
+   * The path to the invalid field, starting with the parameter name or `payload`, such as
+   * `['order', 'items', 0, 'count']`.
    */
   readonly path: readonly (string | number)[]
   readonly message: string
 }
 
 /**
- * As in HTTP. Functions may use the number for errors of their own: the details tell them apart.
+ * The error code for a schema mismatch, borrowed from HTTP. Functions may use the same code for
+ * their own errors, so a schema error is recognised by its details.
  */
 const UNPROCESSABLE = 422
 const ISSUES_MAX = 20
 const ISSUES_IN_MESSAGE = 3
-/** Of a key or a message, which may repeat the value. */
+/**
+ * The maximum length of a key or message in an issue. Either may quote the value, so they are
+ * truncated.
+ */
 const CHARACTERS_MAX = 200
 
 /**
- * Arguments, a message of a queue or an event do not fit their schema. No function or handler has
- * got them.
+ * Call arguments, a queue message or an event did not match their schema. They were not passed to
+ * any function or handler.
  */
 export class SchemaError extends RpcError {
   override readonly name = 'SchemaError'
   override readonly code = 'schema_mismatch'
-  /** The first 20. */
+  /** The validation issues, limited to the first 20. */
   readonly issues: readonly SchemaIssue[]
 
   constructor(message: string, issues: readonly SchemaIssue[]) {
@@ -44,23 +48,27 @@ export class SchemaError extends RpcError {
   }
 }
 
-/** The error that an answer describes; undefined for any other error. */
+/** Returns the SchemaError that an error response describes, or undefined for any other error. */
 export function schemaErrorIn({ code, details, message }: RpcErrorObject): SchemaError | undefined {
   if (code !== UNPROCESSABLE) return undefined
   const { schema_issues: issues } = (details ?? {}) as { readonly schema_issues?: unknown }
   return Array.isArray(issues) ? new SchemaError(message, issues) : undefined
 }
 
-/** A checked value. The box keeps it apart from the promise of an asynchronous schema. */
+/**
+ * A validated value. It is wrapped in an object so that it cannot be confused with the promise from
+ * an asynchronous schema.
+ */
 export interface Conforming {
   readonly value: unknown
 }
 
 /**
- * The output of a schema for a value; a promise only if the schema is asynchronous.
- * @param root begins each path
- * @param what names the value in the error: "message for queue invoices"
- * @throws SchemaError, and whatever the schema throws
+ * Validates a value and returns the schema's output. The result is a promise only if the schema is
+ * asynchronous. Errors thrown by the schema itself are passed on.
+ * @param root The first element of each issue's path.
+ * @param what Describes the value in the error message, such as "message for queue invoices".
+ * @throws {SchemaError} If the value does not match the schema.
  */
 export function conform(
   schema: StandardSchema,
@@ -70,7 +78,8 @@ export function conform(
 ): Conforming | Promise<Conforming> {
   const outcome = (verdict: SchemaVerdict): Conforming => {
     if (verdict.issues === undefined) return verdict
-    // Not `map`: a library's list may be of a class of its own.
+    // Copy the issues to a plain array before mapping them, because a library may return its own
+    // Array subclass.
     const issues = Array.from(verdict.issues)
       .slice(0, ISSUES_MAX)
       .map((issue) => issueOf(root, issue))

@@ -1,11 +1,11 @@
 /**
- * Trace context in frames: `traceparent` and `tracestate` as W3C has them, and `trace_hops`, the
- * reports of the nodes passed so far, if they were requested.
+ * The trace context in frames. It consists of the W3C fields `traceparent` and `tracestate` and, if
+ * requested, `trace_hops`, which holds the reports of the nodes visited so far.
  *
- * Between nodes they are members of `headers.metadata`, which every implementation passes on
- * unread. In a client's request they are members of the frame, where unknown ones are ignored. In a
- * publication they are headers of the message, which reach its subscribers. A frame without a
- * context has none of them.
+ * Between nodes, these fields are members of `headers.metadata`, which every implementation
+ * forwards unchanged. In a client's request they are members of the frame, where unknown members
+ * are ignored. In a publication they are message headers, so they reach the subscribers. A frame
+ * without a trace context has none of them.
  */
 import { copiedText, type TraceContext } from '../base/index.ts'
 import { RawJson, withMembers } from './codec/json.ts'
@@ -14,41 +14,48 @@ import { LayoutReader } from './codec/layout-reader.ts'
 /** The report of one node or client about a traced call. */
 export interface TraceHop {
   readonly node: string
-  /** `request`, `command`, `call`, `forward`, `execute`, `return`. */
+  /** The kind of work: `request`, `command`, `call`, `forward`, `execute` or `return`. */
   readonly event: string
-  /** The function; null if there were several. */
+  /** The name of the function, or null if there were several. */
   readonly subject: string | null
-  /** When it began, Unix seconds by the clock of `node`. */
+  /** When the work began, in Unix seconds by the clock of `node`. */
   readonly at: number
   readonly took_ms: number
-  /** Null: it succeeded. */
+  /** The error, or null if the work succeeded. */
   readonly error: string | null
   readonly attributes: Readonly<Record<string, unknown>>
-  /** The parts of that work. */
+  /** The reports for the parts of this work. */
   readonly hops: readonly TraceHop[]
 }
 
 const PARENT = 'traceparent'
 const HOPS = 'trace_hops'
 /**
- * As a rule these metadata contain only a traceparent; parsing them would cost more than all other
- * work for a trace.
+ * Matches metadata that contains only a traceparent, which is the usual case. Parsing it as JSON
+ * would cost more than all other work for a trace.
  */
 const ALONE = /^\{"traceparent":"([0-9a-f-]{55})"\}$/
-/** Version, trace id, span id, flags. Version 00 has exactly these; later ones may have more. */
+/**
+ * Matches a traceparent: version, trace id, span id and flags. Version 00 has exactly these fields,
+ * and later versions may have more.
+ */
 const TRACEPARENT =
   /^(?!ff|00-.{52}.)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-[\w.~-]*)?$/
 const TRACEPARENT_CHARACTERS_MAX = 128
-/** The least length that W3C asks to pass on. */
+/**
+ * The maximum length of a tracestate. It is the minimum that the W3C specification asks
+ * implementations to propagate.
+ */
 const TRACESTATE_CHARACTERS_MAX = 512
 /**
- * Reports take a few hundred characters a hop. Beyond this limit they are dropped, not the message.
+ * The maximum total length of the hop reports, which take a few hundred characters per hop. Beyond
+ * this limit the reports are dropped, but the message is not.
  */
 const HOPS_CHARACTERS_MAX = 64 * 1024
 
 /**
- * The context among the members of a request, or the headers of a publication; undefined without a
- * valid one.
+ * Reads the trace context from the members of a request or the headers of a publication. Returns
+ * undefined if there is no valid one.
  */
 export function traceContextOf(members: {
   readonly traceparent?: unknown
@@ -74,7 +81,10 @@ function isStateText(text: string): boolean {
   return text.length > 0 && text.length <= TRACESTATE_CHARACTERS_MAX && /^[ -~]+$/.test(text)
 }
 
-/** True asks for reports before there are any. */
+/**
+ * Returns the hop reports as JSON text. The value `true` requests reports when there are none yet,
+ * and becomes an empty list.
+ */
 function hopsText(hops: unknown): string | undefined {
   if (hops === true) return '[]'
   if (!Array.isArray(hops)) return undefined
@@ -86,7 +96,7 @@ export function isSampled({ traceparent }: TraceContext): boolean {
   return (Number.parseInt(traceparent.slice(53, 55), 16) & 1) === 1
 }
 
-/** The context in the metadata of a message. */
+/** Reads the trace context from a message's metadata. */
 export function traceContextIn(metadata: RawJson): TraceContext | undefined {
   const alone = ALONE.exec(metadata.text)
   if (alone !== null) return traceContextOf({ traceparent: copiedText(alone[1] as string) })
@@ -94,7 +104,9 @@ export function traceContextIn(metadata: RawJson): TraceContext | undefined {
   return traceContextOf(membersOf(metadata))
 }
 
-/** The reports in the metadata of an answer, as a JSON list; undefined without any. */
+/**
+ * Returns the hop reports in a response's metadata as a JSON array, or undefined if there are none.
+ */
 export function traceHopsIn(metadata: RawJson): string | undefined {
   if (!metadata.text.includes(HOPS)) return undefined
   const { trace_hops: hops } = membersOf(metadata)
@@ -110,8 +122,8 @@ function membersOf(metadata: RawJson): { readonly trace_hops?: unknown } {
 }
 
 /**
- * The metadata with this context in place of another, and everything else in it as it came.
- * @param metadata JSON object
+ * Returns the metadata with its trace context replaced. All other members keep their original text.
+ * @param metadata A JSON object.
  */
 export function withTraceContext(
   metadata: RawJson,
@@ -121,33 +133,36 @@ export function withTraceContext(
   return withMembers(metadata, { [PARENT]: `"${traceparent}"`, tracestate: state, [HOPS]: hops })
 }
 
-/** Metadata of an answer: the reports alone. */
+/** Builds the metadata of a response, which contains only the hop reports. */
 export function metadataOfHops(hops: string): RawJson {
   return new RawJson(`{"trace_hops":${hops}}`)
 }
 
-/** Members of a request frame, each with a comma before it. */
+/** Returns the trace members of a request frame as JSON text, each preceded by a comma. */
 export function traceMembers({ hops, traceparent, tracestate }: TraceContext): string {
   const state = tracestate === undefined ? '' : `,"tracestate":${JSON.stringify(tracestate)}`
   return `,"traceparent":"${traceparent}"${state}${hops === undefined ? '' : ',"trace_hops":true'}`
 }
 
-/** The answer to a request, with the reports of all nodes that worked on it. */
+/** Adds to a response the reports of all nodes that worked on the request. */
 export function answerWithHops(answer: string, hops: string): string {
   return `${answer.slice(0, -1)},"trace":${hops}}`
 }
 
-/** The trace of one call in a bundle: the metadata that it would have in a message of its own. */
+/**
+ * The trace of one call in a bundle. It holds the metadata that the call would have if it were sent
+ * as a separate message.
+ */
 export interface BundledTrace {
-  /** Its place in the bundle, from 0. */
+  /** The zero-based index of the call in the bundle. */
   readonly call: number
   readonly command: string
   readonly metadata: RawJson
 }
 
 /**
- * The traced calls of a bundle of `count` calls, from its metadata. Invalid ones are left out; if
- * there are more than calls, all are.
+ * Reads the traces from the metadata of a bundle with `count` calls. Invalid traces are skipped. If
+ * there are more traces than calls, all are ignored.
  */
 export function bundledTracesIn(metadata: RawJson, count: number): readonly BundledTrace[] {
   if (!metadata.text.startsWith(TRACES)) return NO_TRACES
@@ -170,8 +185,8 @@ export function bundledTracesIn(metadata: RawJson, count: number): readonly Bund
 }
 
 /**
- * Reads contexts as {@link metadataOfTraces} prints them; undefined: they have another layout,
- * which is valid too.
+ * A fast path that reads traces in the layout that {@link metadataOfTraces} writes. Returns
+ * undefined for any other layout, which may still be valid.
  */
 function tracesAsPrinted(text: string): readonly BundledTrace[] | undefined {
   const reader = new LayoutReader(text)
@@ -192,7 +207,10 @@ function tracesAsPrinted(text: string): readonly BundledTrace[] | undefined {
   return reader.failed || reader.at !== text.length ? undefined : traces
 }
 
-/** @param more members about all calls of the bundle, each with a comma before it */
+/**
+ * @param more Further members that apply to all calls of the bundle, as JSON text with a comma
+ *   before each.
+ */
 export function metadataOfTraces(traces: readonly BundledTrace[], more = ''): RawJson {
   if (traces.length === 0) return more === '' ? NO_METADATA : new RawJson(`{${more.slice(1)}}`)
   const list = traces.map(

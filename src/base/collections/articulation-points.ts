@@ -1,16 +1,19 @@
 /**
- * The connected parts of an undirected graph, and its articulation points.
+ * Finds the connected components and the articulation points of an undirected graph.
  *
- * Tarjan's depth-first search (Hopcroft, Tarjan: "Efficient algorithms for graph manipulation",
- * 1973), O(nodes + edges).
+ * Uses Tarjan's depth-first search (Hopcroft, Tarjan: "Efficient algorithms for graph
+ * manipulation", 1973), which takes O(nodes + edges).
  */
 
-/** By number of a node: the numbers of its neighbours, each once and never its own. */
+/**
+ * The indexes of each node's neighbours, by node index. A list has no duplicates and never contains
+ * the node itself.
+ */
 export type AdjacencyLists = readonly (readonly number[])[]
 
 /**
- * Numbers the nodes in the order given. Pairs with an unknown end, pairs of a node with itself and
- * repetitions are left out.
+ * Builds adjacency lists, numbering the nodes in the order of `ids`. Skips edges that name an
+ * unknown node, self-loops and duplicate edges.
  */
 export function adjacencyLists(
   ids: readonly string[],
@@ -31,8 +34,9 @@ export function adjacencyLists(
 }
 
 /**
- * How many parts the graph has, and its articulation points: the nodes without which a part would
- * fall apart. Iterative, so that a long chain of nodes does not exhaust the stack.
+ * Returns the number of connected components and the articulation points: the nodes whose removal
+ * would split a component. The search is iterative, so that a long chain of nodes does not overflow
+ * the stack.
  */
 export function articulation(neighbors: AdjacencyLists): {
   readonly components: number
@@ -47,11 +51,14 @@ export function articulation(neighbors: AdjacencyLists): {
 class DepthFirstSearch {
   readonly points = new Set<number>()
   readonly #neighbors: AdjacencyLists
-  /** When each node was reached; 0: it was not. */
+  /** The discovery time of each node, or 0 if the search has not reached it yet. */
   readonly #order: Int32Array
-  /** The earliest node that each can reach without its parent. */
+  /**
+   * The low-link value of each node: the earliest discovery time that it can reach without using
+   * the edge to its parent.
+   */
   readonly #low: Int32Array
-  /** Which neighbour of each node is next. */
+  /** For each node, the position in its adjacency list of the next neighbour to visit. */
   readonly #next: Int32Array
   #time = 0
 
@@ -62,7 +69,10 @@ class DepthFirstSearch {
     this.#next = new Int32Array(neighbors.length)
   }
 
-  /** Visits the part that a node is in. False: it was visited already. */
+  /**
+   * Visits the component that contains `root`. Returns false if that component has already been
+   * visited.
+   */
   from(root: number): boolean {
     if (this.#order[root] !== 0) return false
     this.#reach(root)
@@ -91,7 +101,7 @@ class DepthFirstSearch {
     this.#low[node] = this.#time
   }
 
-  /** A neighbour that was not reached yet. */
+  /** Returns the next unvisited neighbour of `node`, or undefined if there is none left. */
   #nextChild(node: number, parent: number | undefined): number | undefined {
     const list = this.#neighbors[node] as readonly number[]
     for (let at = this.#next[node] as number; at < list.length; at++) {

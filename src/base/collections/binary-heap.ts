@@ -1,8 +1,8 @@
 /**
- * A binary heap in an array: the element that comes before all others is at index 0.
+ * A binary heap stored in an array. The element that sorts first is at index 0.
  *
- * The order is a parameter of each call, and must be the same for all calls on an array. The order
- * of removal is repeatable only if no two elements are equal in it.
+ * Each call takes the comparison function as a parameter, and all calls on one array must pass the
+ * same function. The order of removal is reproducible only if no two elements compare as equal.
  */
 
 export type Before<T> = (a: T, b: T) => boolean
@@ -20,7 +20,7 @@ export function heapPush<T>(heap: T[], item: T, before: Before<T>): void {
   heap[i] = item
 }
 
-/** Takes the first element out; undefined when there is none. */
+/** Removes and returns the first element, or returns undefined if the heap is empty. */
 export function heapPop<T>(heap: T[], before: Before<T>): T | undefined {
   const first = heap[0]
   const last = heap.pop()

@@ -1,16 +1,16 @@
 /**
- * A first-in, first-out queue with a fixed capacity: when it is full, the oldest item makes room
- * for the new one.
+ * A first-in, first-out queue with a fixed capacity. When the queue is full, pushing an item drops
+ * the oldest one.
  *
- * A ring buffer: pushing and shifting cost a few nanoseconds whatever the length. Memory grows with
- * use up to the capacity, in powers of two, and is released by `clear`.
+ * It is a ring buffer, so pushing and shifting take a few nanoseconds at any length. The buffer
+ * doubles as needed up to the capacity, and `clear` releases it.
  */
 
 const INITIAL_SLOTS = 16
 
 export class BoundedQueue<T> {
   readonly capacity: number
-  /** Items that made room for newer ones since the start. */
+  /** The total number of items dropped to make room for newer ones. */
   dropped = 0
   readonly #onDrop: ((item: T) => void) | undefined
   #slots: (T | undefined)[] = new Array(INITIAL_SLOTS).fill(undefined)
@@ -18,8 +18,8 @@ export class BoundedQueue<T> {
   #length = 0
 
   /**
-   * @param capacity at least 1.
-   * @param onDrop called with each item that had to make room
+   * @param capacity The maximum number of items, at least 1.
+   * @param onDrop Called with each item that is dropped to make room for a newer one.
    */
   constructor(capacity: number, onDrop?: (item: T) => void) {
     if (!(capacity >= 1)) throw new RangeError(`Capacity must be at least 1, got ${capacity}`)
@@ -35,13 +35,13 @@ export class BoundedQueue<T> {
     if (this.#length < this.capacity) return this.#append(item)
     const oldest = this.shift() as T
     this.dropped++
-    // The item is added before the callback runs, since the callback may look at the queue, or
-    // push.
+    // The item is added before the callback runs, because the callback may read the queue or push
+    // to it.
     this.#append(item)
     this.#onDrop?.(oldest)
   }
 
-  /** Removes and returns the oldest item; undefined when empty. */
+  /** Removes and returns the oldest item, or returns undefined if the queue is empty. */
   shift(): T | undefined {
     if (this.#length === 0) return undefined
     const item = this.#slots[this.#head]
@@ -51,7 +51,7 @@ export class BoundedQueue<T> {
     return item
   }
 
-  /** The oldest item, left in place; undefined when empty. */
+  /** Returns the oldest item without removing it, or undefined if the queue is empty. */
   peek(): T | undefined {
     return this.#length === 0 ? undefined : this.#slots[this.#head]
   }
@@ -63,7 +63,7 @@ export class BoundedQueue<T> {
     this.#length = 0
   }
 
-  /** The items, oldest first. */
+  /** Iterates over the items, oldest first. */
   *[Symbol.iterator](): IterableIterator<T> {
     for (let i = 0; i < this.#length; i++)
       yield this.#slots[(this.#head + i) & (this.#slots.length - 1)] as T

@@ -1,43 +1,45 @@
 /**
- * A histogram of non-negative numbers with logarithmic buckets: quantiles of anything from
- * nanoseconds to terabytes, within 1.6 %.
+ * A histogram of non-negative numbers with logarithmic buckets. It gives quantiles to within 1.6 %
+ * for values of any magnitude, from nanoseconds to terabytes.
  *
- * Each power of two is cut into 32 equal buckets, as HdrHistogram does. The bucket's number is read
- * straight from the bits of the double (exponent and the top five bits of the fraction), so
- * recording is a shift and an increment: a few nanoseconds, no logarithm. Storage grows with the
- * range of values actually seen, 256 bytes for each power of two.
+ * As in HdrHistogram, each power of two is divided into 32 equal buckets. The bucket number is read
+ * directly from the bits of the double (the exponent and the top five bits of the fraction).
+ * Recording a value therefore needs no logarithm, only a shift and an increment, and takes a few
+ * nanoseconds. Memory grows with the range of the recorded values, by 256 bytes for each power of
+ * two.
  */
 
 /**
- * Buckets for each power of two. Half a bucket relative to its lower edge is 1/64: the error bound.
+ * The number of buckets for each power of two. Half a bucket is at most 1/64 of the bucket's lower
+ * edge, which is the error bound.
  */
 const PER_OCTAVE = 32
 const FRACTION_BITS = 5
 /**
- * The double and its upper half share memory. Little-endian, as is every machine that runs
- * JavaScript today.
+ * These two arrays share memory, so that the upper 32 bits of a double can be read as an integer.
+ * The code assumes little-endian byte order, which every machine that runs JavaScript today uses.
  */
 const double = new Float64Array(1)
 const words = new Uint32Array(double.buffer)
-/** Values below 2^-30 count as 0; above 2^60 they fall in the last bucket. */
+/** Values below 2^-30 are counted as 0. Values above 2^60 go into the last bucket. */
 const LOWEST = bucketNumber(2 ** -30)
 const HIGHEST = bucketNumber(2 ** 60) - 1
 
 export class Histogram {
   count = 0
   sum = 0
-  /** Values refused because they were negative or not finite. */
+  /** The number of values that were rejected because they were negative or not finite. */
   dropped = 0
   #min = Number.POSITIVE_INFINITY
   #max = Number.NEGATIVE_INFINITY
   #zeros = 0
-  /** Number of the bucket at `#counts[0]`, a multiple of PER_OCTAVE. */
+  /** The number of the bucket stored at `#counts[0]`. It is always a multiple of PER_OCTAVE. */
   #first = 0
   #counts = new Float64Array(0)
 
   /**
-   * Counts `value`, so many times. Zero is fine; a negative, infinite or NaN value is dropped and
-   * counted as such.
+   * Records `value` as many times as `times` says. Zero is a valid value. A negative, infinite or
+   * NaN value is not recorded and is counted in `dropped` instead.
    */
   record(value: number, times = 1): void {
     if (!(value >= 0 && value < Number.POSITIVE_INFINITY)) {
@@ -53,14 +55,14 @@ export class Histogram {
     else this.#add(bucketNumber(value), times)
   }
 
-  /** The exact mean; undefined while empty. */
+  /** The exact mean, or undefined if the histogram is empty. */
   get mean(): number | undefined {
     return this.count === 0 ? undefined : this.sum / this.count
   }
 
   /**
-   * The value below which the fraction `q` (0..1) of all values lies, within 1.6 %, and exactly for
-   * 0 and 1; undefined while empty.
+   * Returns the value below which the fraction `q` (0 to 1) of all values lies, or undefined if the
+   * histogram is empty. The result is accurate to within 1.6 %, and exact when `q` is 0 or 1.
    */
   quantile(q: number): number | undefined {
     if (this.count === 0) return undefined
@@ -80,9 +82,10 @@ export class Histogram {
   }
 
   /**
-   * How many values are at most each of `bounds` (ascending): the cumulative `le` series of the
-   * Prometheus text format. A value less than one bucket's width (3.1 %) above a bound may be
-   * counted below it. The counts never fall, since they depend only on the recorded values.
+   * Returns, for each of the ascending `bounds`, the number of values less than or equal to it.
+   * This is the cumulative `le` series of the Prometheus text format. A value that exceeds a bound
+   * by less than one bucket width (3.1 %) may be counted as within the bound. The counts never
+   * decrease, because they depend only on the recorded values.
    */
   cumulative(bounds: readonly number[]): number[] {
     let at = 0
@@ -108,7 +111,7 @@ export class Histogram {
     }
   }
 
-  /** Forgets everything. */
+  /** Removes all recorded values and resets the counters. */
   reset(): void {
     this.count = 0
     this.sum = 0
@@ -129,7 +132,7 @@ export class Histogram {
     this.#counts[target - this.#first] = (this.#counts[target - this.#first] as number) + count
   }
 
-  /** Makes room for bucket `number`, in whole powers of two. */
+  /** Grows `#counts` to include bucket `number`, by whole powers of two. */
   #cover(number: number): void {
     const low = number - (number % PER_OCTAVE)
     const first = this.#counts.length === 0 ? low : Math.min(this.#first, low)

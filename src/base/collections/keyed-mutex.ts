@@ -1,14 +1,17 @@
-/** Lets work for one key run one after the other, and work for different keys at the same time. */
+/** Runs tasks with the same key one after another, and tasks with different keys concurrently. */
 export class KeyedMutex<K = string> {
-  /** The latest work for each key that has some. */
+  /** The most recently queued task of each key that has unfinished tasks. */
   readonly #latest = new Map<K, Promise<unknown>>()
 
-  /** Keys with work under way. */
+  /** The number of keys that have unfinished tasks. */
   get size(): number {
     return this.#latest.size
   }
 
-  /** Starts at once when nothing is under way for the key, and after a failure too. */
+  /**
+   * Runs `work` after the earlier tasks for the key have ended, even if they failed. If the key has
+   * no unfinished task, `work` starts immediately.
+   */
   run<T>(key: K, work: () => Promise<T>): Promise<T> {
     const before = this.#latest.get(key)
     const done = before === undefined ? work() : before.then(work, work)
@@ -20,12 +23,15 @@ export class KeyedMutex<K = string> {
     return done
   }
 
-  /** Ends as the latest work for a key does; undefined: there is none. */
+  /**
+   * Returns the promise of the most recently queued task for the key, or undefined if the key has
+   * no unfinished task.
+   */
   latest(key: K): Promise<unknown> | undefined {
     return this.#latest.get(key)
   }
 
-  /** Resolves when all work that was asked for so far has ended, failed or not. */
+  /** Resolves when all tasks queued so far have ended, whether they succeeded or failed. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#latest.values())
   }

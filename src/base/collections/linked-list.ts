@@ -1,6 +1,7 @@
 /**
- * A doubly linked list: adding at the end and removing anywhere cost the same, whatever its length.
- * A removed entry leaves no hole and no reference that would keep its neighbours alive.
+ * A doubly linked list. Appending an entry and removing any entry take constant time. A removed
+ * entry leaves no gap and keeps no references to its neighbours, so it does not prevent their
+ * garbage collection.
  */
 export class LinkedList<T extends object> {
   #first: Item<T> | undefined
@@ -16,7 +17,10 @@ export class LinkedList<T extends object> {
     return this.#first?.value
   }
 
-  /** @returns what {@link remove} takes */
+  /**
+   * Appends a value.
+   * @returns A handle to pass to {@link remove}.
+   */
   add(value: T): ListHandle {
     const item: Item<T> = { value, before: this.#last, after: undefined }
     if (this.#last === undefined) this.#first = item
@@ -27,8 +31,9 @@ export class LinkedList<T extends object> {
   }
 
   /**
-   * False when it is not in the list any more.
-   * @param handle of this list
+   * Removes an entry.
+   * @param handle A handle that this list returned.
+   * @returns False if the entry was already removed.
    */
   remove(handle: ListHandle): boolean {
     const item = handle as Item<T>
@@ -45,8 +50,9 @@ export class LinkedList<T extends object> {
   }
 
   /**
-   * The current values, in the order they were added; removing meanwhile is fine.
-   * @param max the first so many
+   * Returns a copy of the values in insertion order, so the caller may remove entries while looping
+   * over it.
+   * @param max The maximum number of values to return, counted from the oldest.
    */
   values(max = Number.POSITIVE_INFINITY): T[] {
     const out: T[] = []

@@ -1,32 +1,39 @@
 /**
- * Merkle trees (Merkle 1987): one hash for a list, and short proofs that an element is in it.
+ * Merkle trees (Merkle 1987) give one hash for a whole list, and short proofs that an element is in
+ * the list.
  *
- * Hashes are hex text, and that text is what parents hash. A list is padded to a power of two with
- * leaves of its own kind, so no node is ever used twice. A tree never changes: each operation
- * returns another one. Building it takes a hash for each node, and a leaf more or another one in
- * its place a hash for each level.
+ * Hashes are hex strings, and a parent hashes the hex strings of its children. The list is padded
+ * to a power of two with special padding leaves, so no node is ever used twice. Trees are
+ * immutable: each operation returns a new tree. Building a tree takes one hash per node. Appending
+ * or replacing a leaf takes one hash per level.
  */
 
-/** SHA-256 of bytes as 64 hex digits. It is handed in, for this code also runs in browsers. */
+/**
+ * Returns the SHA-256 hash of the bytes as 64 hex digits. The caller supplies this function because
+ * the code also runs in browsers.
+ */
 export type Sha256 = (data: Uint8Array) => string
 
 export interface MerkleProof {
   readonly leaf_index: number
-  /** Hex. */
+  /** The bytes of the leaf, hex-encoded. */
   readonly leaf_data: string
-  /** From the leaf upwards. */
+  /** The sibling hashes on the path from the leaf up to the root. */
   readonly proof_path: readonly { readonly hash: string; readonly is_right_sibling: boolean }[]
   readonly root_hash: string
 }
 
 export interface MerkleTreeDocument {
-  /** Hex. */
+  /** The bytes of each leaf, hex-encoded. */
   readonly leaves: readonly string[]
   readonly root_hash: string
   readonly leaf_count: number
 }
 
-/** A proof was asked for that can not be given, or a stored tree is not what it says. */
+/**
+ * Thrown when a requested proof cannot be built, a leaf looks like padding, or a stored tree does
+ * not match its root hash or leaf count.
+ */
 export class MerkleTreeError extends Error {
   readonly code = 'invalid_merkle_tree'
   override readonly name = 'MerkleTreeError'
@@ -35,12 +42,12 @@ export class MerkleTreeError extends Error {
 export class MerkleTree {
   readonly #sha256: Sha256
   #leaves: readonly Uint8Array[]
-  /** Hashes from the leaves up to the root. */
+  /** The hashes of each level, from the leaves up to the root. */
   #levels: readonly (readonly string[])[]
 
   /**
-   * @throws MerkleTreeError for a leaf that looks like padding: with and without it, the root would
-   *   be the same
+   * @throws {MerkleTreeError} If a leaf looks like a padding leaf. The root could then be the same
+   *   with and without that leaf.
    */
   constructor(sha256: Sha256, leaves: readonly Uint8Array[] = []) {
     for (const leaf of leaves) refusePadding(leaf)
@@ -49,7 +56,7 @@ export class MerkleTree {
     this.#levels = levelsOf(sha256, leaves)
   }
 
-  /** @throws MerkleTreeError when root or number are not those of the leaves */
+  /** @throws {MerkleTreeError} If the root hash or the leaf count does not match the leaves. */
   static fromDocument(
     sha256: Sha256,
     { leaf_count, leaves, root_hash }: MerkleTreeDocument,
@@ -69,7 +76,7 @@ export class MerkleTree {
     return this.#leaves
   }
 
-  /** Empty without leaves. */
+  /** The root hash, or an empty string if the tree has no leaves. */
   get root(): string {
     return this.#levels.at(-1)?.[0] ?? ''
   }
@@ -84,25 +91,28 @@ export class MerkleTree {
     return isFull ? new MerkleTree(this.#sha256, leaves) : this.#replaced(leaves, leaves.length - 1)
   }
 
-  /** @throws RangeError */
+  /** @throws {RangeError} If there is no leaf at `index`. */
   update(index: number, leaf: Uint8Array): MerkleTree {
     this.#check(index)
     return this.#replaced(this.leaves.with(index, leaf), index)
   }
 
-  /** @throws RangeError */
+  /** @throws {RangeError} If there is no leaf at `index`. */
   remove(index: number): MerkleTree {
     this.#check(index)
     return new MerkleTree(this.#sha256, this.leaves.toSpliced(index, 1))
   }
 
-  /** -1: it is not in the tree. */
+  /** Returns the index of the leaf, or -1 if it is not in the tree. */
   indexOf(leaf: Uint8Array): number {
     const wanted = hexOf(leaf)
     return this.leaves.findIndex((known) => hexOf(known) === wanted)
   }
 
-  /** Positions at which the leaves differ, or only one tree has one. */
+  /**
+   * Returns the indexes at which the two trees have different leaves, or at which only one tree has
+   * a leaf.
+   */
   differences(other: MerkleTree): number[] {
     if (this.root === other.root) return []
     const mine = this.#levels[0] ?? []
@@ -113,7 +123,10 @@ export class MerkleTree {
     return Array.from({ length }, (_, index) => index).filter(isDifferent)
   }
 
-  /** These leaves, then those of the other tree that are not among them. */
+  /**
+   * Returns a tree with the leaves of this tree, followed by the leaves of `other` that this tree
+   * does not contain.
+   */
   merge(other: MerkleTree): MerkleTree {
     const known = new Set(this.leaves.map(hexOf))
     return new MerkleTree(this.#sha256, [
@@ -122,7 +135,10 @@ export class MerkleTree {
     ])
   }
 
-  /** @throws RangeError, and MerkleTreeError for an empty leaf */
+  /**
+   * @throws {RangeError} If there is no leaf at `index`.
+   * @throws {MerkleTreeError} If the leaf is empty.
+   */
   proof(index: number): MerkleProof {
     this.#check(index)
     const leaf = this.leaves[index] as Uint8Array
@@ -137,7 +153,7 @@ export class MerkleTree {
     return { leaf_index: index, leaf_data: hexOf(leaf), proof_path: path, root_hash: this.root }
   }
 
-  /** Whether a proof holds, and is one of this tree. */
+  /** Returns whether the proof is valid and has the root hash of this tree. */
   verify(proof: MerkleProof): boolean {
     return proof.root_hash === this.root && verifyMerkleProof(this.#sha256, proof)
   }
@@ -146,7 +162,9 @@ export class MerkleTree {
     return { leaves: this.leaves.map(hexOf), root_hash: this.root, leaf_count: this.leaves.length }
   }
 
-  /** The tree of these leaves, of which only the one at `index` is not in its place here. */
+  /**
+   * Builds the tree for `leaves`, which must differ from the leaves of this tree only at `index`.
+   */
   #replaced(leaves: readonly Uint8Array[], index: number): MerkleTree {
     const leaf = leaves[index] as Uint8Array
     refusePadding(leaf)
@@ -163,14 +181,15 @@ export class MerkleTree {
 }
 
 /**
- * Whether a leaf belongs to a tree of which only the root is known. `root_hash` is that of the
- * proof: compare it with the one you trust.
+ * Checks that the leaf of a proof belongs to a tree, without needing the tree itself. The check
+ * uses the `root_hash` inside the proof, so you must also compare that with a root hash that you
+ * trust.
  */
 export function verifyMerkleProof(sha256: Sha256, proof: MerkleProof): boolean {
   if (proof.leaf_data === '' || !(proof.leaf_index >= 0)) return false
   let hash = leafHash(sha256, bytesOf(proof.leaf_data))
   for (const [height, { hash: sibling, is_right_sibling: isRight }] of proof.proof_path.entries()) {
-    // The way up says where the leaf is.
+    // The left and right turns of the path must agree with the leaf index.
     if (isRight !== (Math.floor(proof.leaf_index / 2 ** height) % 2 === 0)) return false
     hash = isRight ? innerHash(sha256, hash, sibling) : innerHash(sha256, sibling, hash)
   }
@@ -194,7 +213,10 @@ function levelsOf(sha256: Sha256, leaves: readonly Uint8Array[]): string[][] {
   return levels
 }
 
-/** Another leaf changes the hashes on its way to the root, and no others. */
+/**
+ * Returns the levels with one leaf replaced. Only the hashes on the path from that leaf to the root
+ * change.
+ */
 function withLeaf(
   sha256: Sha256,
   levels: readonly (readonly string[])[],

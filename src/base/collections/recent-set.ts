@@ -1,17 +1,17 @@
 /**
- * A set that forgets: a key is remembered for at least the window, unless more keys than half the
- * limit arrive meanwhile.
+ * A set whose keys expire. A key is remembered for at least `windowMs`, unless more than half of
+ * `keysMax` other keys are added in that time.
  *
- * There are two generations of keys: the younger one takes new keys. When it is full or old enough
- * it replaces the elder one, whose keys are dropped all at once. So forgetting costs nothing per
- * key.
+ * Keys are kept in two generations, and new keys go into the younger one. When the younger
+ * generation is full or old enough, it replaces the older one, whose keys are all dropped at once.
+ * Expiry therefore has no cost per key.
  */
 import type { Clock } from '../env.ts'
 
 export interface RecentSetOptions {
-  /** A key is remembered at least this long while the limit allows it, ms. */
+  /** The minimum time for which a key is remembered, in ms, as long as `keysMax` is not reached. */
   readonly windowMs: number
-  /** Keys of both generations together. */
+  /** The maximum number of keys in both generations together. */
   readonly keysMax: number
 }
 
@@ -38,12 +38,13 @@ export class RecentSet {
     return this.#younger.has(key) || this.#elder.has(key)
   }
 
-  /** True the first time; false for a key that is remembered. */
+  /** Adds a key. Returns true if the key is new, and false if the set already contains it. */
   add(key: string): boolean {
     if (this.has(key)) return false
     const nowMs = this.#clock.monotonic()
     if (this.#younger.size >= this.#generationMax || nowMs - this.#bornMs >= this.#windowMs) {
-      // After a long silence the younger generation is as old as the elder one should be.
+      // After a long idle period the younger generation has expired too, so both generations are
+      // dropped.
       this.#elder = nowMs - this.#bornMs >= 2 * this.#windowMs ? new Set() : this.#younger
       this.#younger = new Set()
       this.#bornMs = nowMs

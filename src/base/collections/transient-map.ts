@@ -1,12 +1,12 @@
 /**
- * A map whose entries come and go by the thousand a second while few exist at a time: requests that
- * wait for their answers.
+ * A map for short-lived entries, such as requests waiting for their replies: thousands are added
+ * and removed each second, but few exist at any one time.
  *
- * A plain Map replaces its table again and again while entries are added and deleted, and an
- * abandoned table still refers to its entries and to the next table. Once one of them has reached
- * the old generation, everything that passes through the map survives there until the next full
- * collection. So entries are emptied here instead of deleted, and the empty ones are removed
- * together.
+ * Under that load a plain Map keeps replacing its hash table, and each discarded table still refers
+ * to its entries and to the next table. Once one such table has been promoted to the garbage
+ * collector's old generation, everything that passes through the map stays there until the next
+ * full collection. This map therefore empties a slot instead of deleting it, and removes the empty
+ * slots in batches.
  */
 export class TransientMap<V extends object> {
   #places = new Map<string, Place<V>>()
@@ -26,14 +26,14 @@ export class TransientMap<V extends object> {
       place.value = value
       return place
     }
-    // A key that is added again counts as new.
+    // A key that is added again after its removal moves to the end of the insertion order.
     if (place !== undefined) this.#places.delete(key)
     return this.add(key, value)
   }
 
   /**
-   * As {@link set} for a key that was never used, such as a new id. Neither this nor {@link remove}
-   * searches for the key.
+   * Like {@link set}, but only for a key that has never been used, such as a new id. Neither this
+   * method nor {@link remove} has to look up the key.
    */
   add(key: string, value: V): MapHandle {
     const place = { value }
@@ -42,36 +42,44 @@ export class TransientMap<V extends object> {
     return place
   }
 
-  /** True when there was an entry. */
+  /** Removes the entry with this key. Returns true if there was one. */
   delete(key: string): boolean {
     return this.remove(this.#places.get(key))
   }
 
   /**
-   * True when the entry was still there.
-   * @param handle of this map
+   * Removes an entry by its handle.
+   * @param handle A handle that this map returned.
+   * @returns True if the entry had not been removed yet.
    */
   remove(handle: MapHandle | undefined): boolean {
     const place = handle as Place<V> | undefined
     if (place?.value === undefined) return false
     place.value = undefined
     this.#size--
-    // As many as there are entries at least, or sweeping would cost more the more there are.
+    // Sweep only when there are at least as many empty slots as entries. Otherwise the cost per
+    // removal would grow with the size of the map.
     if (this.#places.size - this.#size >= Math.max(EMPTY_MAX, this.#size)) this.#sweep()
     return true
   }
 
-  /** The current entries in order of arrival; deleting meanwhile is fine. */
+  /**
+   * Returns a copy of the values in insertion order, so the caller may delete entries while looping
+   * over it.
+   */
   values(): V[] {
     return [...this.#places.values()].flatMap(({ value }) => value ?? [])
   }
 
-  /** The same one by one, for those who need a few of them. */
+  /** Iterates over the values without copying them, for callers that need only a few. */
   *[Symbol.iterator](): Generator<V> {
     for (const { value } of this.#places.values()) if (value !== undefined) yield value
   }
 
-  /** Into a new table: few are left, so moving them costs less than deleting the others. */
+  /**
+   * Removes the empty slots by moving the live entries to a new table. Few entries are live, so
+   * this is cheaper than deleting the empty slots.
+   */
   #sweep(): void {
     const left = new Map<string, Place<V>>()
     if (this.#size > 0)
@@ -89,5 +97,5 @@ interface Place<V> {
   value: V | undefined
 }
 
-/** How many empty places a map of few entries may have. */
+/** The number of empty slots that triggers a sweep in a map with few entries. */
 const EMPTY_MAX = 256

@@ -1,6 +1,6 @@
 /**
- * Locks, leaders and shared values over a service that keeps them: the same for a program beside a
- * node and for a client of one.
+ * Locks, leader election and shared values, built on a service that stores them. The API is the
+ * same for an application that embeds a node and for a client of a node.
  */
 import type { Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
@@ -16,78 +16,94 @@ import {
 export interface SharedValue<T = unknown> {
   readonly key: string
   readonly value: T
-  /** Of its last change. It rises with every change of any key. */
+  /**
+   * The revision at which this key last changed. The revision counter increases with every change
+   * to any key.
+   */
   readonly revision: number
 }
 
 export interface SharedChange<T = unknown> extends Omit<SharedValue<T>, 'value'> {
-  /** Null: deleted. */
+  /** The new value, or null if the key was deleted. */
   readonly value: T | null
 }
 
 interface SharedWrite {
-  /** New values by key. */
+  /** The new values, by key. */
   readonly set?: Readonly<Record<string, unknown>> | undefined
   readonly delete?: readonly string[] | undefined
-  /** Revisions that keys must have, changed or not; 0: the key must not exist. */
+  /**
+   * The revision that each key must have for the write to succeed. It may also name keys that the
+   * write does not change. A revision of 0 means that the key must not exist.
+   */
   readonly expected?: Readonly<Record<string, number>> | undefined
 }
 
 export interface WatchOptions {
-  /** Changes after this revision; default: from now on. */
+  /** Reports the changes after this revision. By default, only changes from now on are reported. */
   readonly after?: number | undefined
-  /** First the values that are there, as if each had just changed. Not with `after`. */
+  /**
+   * If true, the existing values are reported first, as if each had just changed. Do not combine
+   * this with `after`.
+   */
   readonly current?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
 export interface Leader {
   /**
-   * Resolves when the task has ended by itself, or `stop` was called and the task has returned.
-   * Rejects with what the task throws, and when asking for the lead can not succeed. While no node
-   * answers, or the members have no majority, it waits.
+   * Resolves when the task has finished on its own, or when it has returned after a call to `stop`.
+   * Rejects if the task throws, or if the request for leadership fails permanently. It keeps
+   * waiting while no node answers or the Raft members have no majority.
    */
   readonly ended: Promise<void>
-  /** Lets somebody else lead: aborts the signal, waits for the task, and gives the lead back. */
+  /**
+   * Gives up leadership so that another application can lead. Aborts the task's signal, waits for
+   * the task to return, and then releases the lock.
+   */
   stop(): Promise<void>
 }
 
 export interface Coordination {
   /**
-   * Resolves when this program holds the lock; pass on its `token` to what the lock protects, and
-   * stop when its `signal` aborts. Rejects with LockTimeoutError after `timeoutMs`.
+   * Resolves when this application holds the lock. Pass the lease's `token` to the resource that
+   * the lock protects, and stop working when the lease's `signal` aborts. Rejects with
+   * LockTimeoutError after `timeoutMs`.
    */
   lock(name: string, options?: LeaseOptions): Promise<HeldLease>
   /**
-   * Runs a task on one of all programs that ask for it. If that one ends or is cut off, another one
-   * begins, once the task here has returned.
+   * Runs a task in only one of the applications that call `lead` with this name. If that
+   * application exits or is disconnected, another one takes over. An application releases its
+   * leadership only after its task has returned.
    */
   lead(
     name: string,
     task: (lease: HeldLease) => Promise<void> | void,
     options?: Omit<LeaseOptions, 'holders' | 'timeoutMs'>,
   ): Leader
-  /** The latest value; undefined: there is none. */
+  /** Returns the latest value of the key, or undefined if the key does not exist. */
   get<T = unknown>(key: string): Promise<SharedValue<T> | undefined>
-  /** All keys that begin with `prefix`, in order. */
+  /** Returns the values of all keys that begin with `prefix`, sorted by key. */
   list<T = unknown>(prefix?: string): Promise<readonly SharedValue<T>[]>
   /**
-   * @param revision that the key must have; 0: it must not exist
-   * @param by the person who changes it, for the record of who changed what; default: a program,
-   *   whose changes are not recorded
-   * @returns the new revision; undefined: the key had another one, and nothing changed
+   * Sets the value of a key.
+   * @param revision The revision that the key must have. 0 means that the key must not exist.
+   * @param by The person who makes the change, for the audit log. Without it, the change counts as
+   *   made by an application and is not logged.
+   * @returns The new revision, or undefined if the key had a different revision and nothing
+   *   changed.
    */
   set(key: string, value: unknown, revision?: number, by?: string): Promise<number | undefined>
   delete(key: string, revision?: number, by?: string): Promise<number | undefined>
   /**
-   * Makes all changes at once, or none.
-   * @returns the new revision of them all; undefined: a key had another revision than expected, and
-   *   nothing changed
+   * Applies all changes atomically.
+   * @returns The new revision of all changed keys, or undefined if a key did not have its expected
+   *   revision and nothing changed.
    */
   write(change: SharedWrite): Promise<number | undefined>
   /**
-   * Changes of keys that begin with `prefix`, in order, none left out, also while a node restarts
-   * or the connection is away.
+   * Yields every change to keys that begin with `prefix`, in order. No change is missed, even if a
+   * node restarts or the connection is temporarily lost.
    */
   watch<T = unknown>(prefix: string, options?: WatchOptions): AsyncIterableIterator<SharedChange<T>>
 }
@@ -95,7 +111,7 @@ export interface Coordination {
 export interface SharedPage {
   readonly values: readonly SharedValue[]
   readonly revision: number
-  /** Null: this is the last page. */
+  /** The cursor for the next page, or null if this is the last page. */
   readonly next: string | null
 }
 
@@ -103,13 +119,13 @@ export interface CoordinationService {
   leases(lock: string): LeaseService
   get(key: string): Promise<SharedValue | undefined>
   /**
-   * A page.
-   * @param after `next` of the page before; empty: the first one
+   * Returns one page of the values whose keys begin with `prefix`.
+   * @param after The `next` cursor of the previous page, or an empty string for the first page.
    */
   list(prefix: string, after: string): Promise<SharedPage>
   /**
-   * @param value undefined: delete.
-   * @returns the new revision; undefined: the key had another one than given
+   * @param value The new value, or undefined to delete the key.
+   * @returns The new revision, or undefined if the key did not have the given revision.
    */
   write(
     key: string,
@@ -120,7 +136,10 @@ export interface CoordinationService {
   writeAll(
     change: { readonly [Part in keyof SharedWrite]-?: NonNullable<SharedWrite[Part]> },
   ): Promise<number | undefined>
-  /** @param isPatient waits for a while until there are some */
+  /**
+   * @param isPatient If true, the call is a long poll: it waits for a limited time until there are
+   *   changes.
+   */
   changes(
     prefix: string,
     after: number,
@@ -145,7 +164,7 @@ export function createCoordination(
         (signal) => lock(name, { ...options, signal }),
         task,
       )
-      // Whoever does not look at it must not crash the program.
+      // Prevents an unhandled rejection from crashing an application that never awaits `ended`.
       ended.catch(() => {})
       return {
         ended,
@@ -158,7 +177,8 @@ export function createCoordination(
     get: async <T>(key: string) => (await service.get(key)) as SharedValue<T> | undefined,
     list: async <T>(prefix = '') =>
       (await listAll(service, prefix)).values as readonly SharedValue<T>[],
-    // As in any JSON, undefined is null. It must not delete the key.
+    // An undefined value is stored as null, as in JSON. Passing it on unchanged would delete the
+    // key.
     set: (key, value, revision, by) => service.write(key, value ?? null, revision, by),
     delete: (key, revision, by) => service.write(key, undefined, revision, by),
     write: ({ delete: deleted = [], expected = {}, set = {} }) =>
@@ -190,8 +210,8 @@ async function* watchChanges<T>(
 }
 
 /**
- * Waits for news until there are some, also while no node answers. Undefined: the signal has
- * aborted, or the node has stopped.
+ * Long-polls for the next changes, and retries while no node answers. Returns undefined if the
+ * signal has aborted or the node has stopped.
  */
 async function nextChanges(
   env: Pick<Env, 'random' | 'timers'>,
@@ -212,8 +232,8 @@ async function nextChanges(
 }
 
 /**
- * All pages as one list: what has changed while they were read is brought in, so it is the state at
- * `revision`.
+ * Reads all pages into one list. Changes made while the pages were being read are applied to the
+ * list, so the result is the state at `revision`.
  */
 async function listAll(
   service: CoordinationService,
@@ -229,7 +249,7 @@ async function listAll(
     while (revision < page.revision) {
       const news = await service.changes(prefix, revision, false)
       for (const change of news.changes) {
-        // Null is a value, too.
+        // A null value can mean a deletion or a stored null, so read the key to find out which.
         const present = change.value === null ? await service.get(change.key) : change
         if (present === undefined) found.delete(change.key)
         else found.set(change.key, present)
@@ -256,11 +276,12 @@ async function leadUntil(
       await task({ ...lease, signal })
       if (!lease.signal.aborted || stopped.aborted) return
     } catch (error) {
-      // A task may end by throwing what its signal says.
+      // A task may respond to its aborted signal by throwing. That does not count as a failure.
       if (!signal.aborted) throw error
       if (stopped.aborted) return
     } finally {
-      // Only now: two programs never do the same.
+      // The lock is released only after the task has returned, so that two applications never run
+      // the task at the same time.
       const released = lease.release()
       await (stopped.aborted ? awaitRelease(env, released) : released.catch(() => {}))
     }
@@ -268,8 +289,8 @@ async function leadUntil(
 }
 
 /**
- * Waits for the lead, also while the members have no majority. Undefined: the signal has aborted,
- * or the node has stopped.
+ * Waits for leadership, and retries while the Raft members have no majority. Returns undefined if
+ * the signal has aborted or the node has stopped.
  */
 async function nextLease(
   env: Pick<Env, 'random' | 'timers'>,

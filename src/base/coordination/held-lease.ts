@@ -1,36 +1,42 @@
 /**
- * Holding a lock that somebody else grants for a time: waits for it, renews it, and says in time
- * that it is lost.
+ * The holder's side of a lock that a service grants for a limited time (a lease). This code waits
+ * for the lock, renews it, and warns the holder before it is lost.
  *
- * Its time counts from when the last request for it was sent, not from its answer, so that it ends
- * here before anybody else can get the lock. At four fifths of it the signal aborts: what is left
- * is for work that stops.
+ * The lease is timed from when the last request was sent, not from when the reply arrived, so it
+ * expires here before another holder can get the lock. The signal aborts after four fifths of the
+ * lease, which leaves the last fifth for the work to stop.
  */
 import type { Cancel, Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
 import { withTimeLimit } from '../time/time-limit.ts'
 
 export interface LeaseOptions {
-  /** How many programs may hold the lock at once. Default 1. */
+  /** How many applications may hold the lock at once. The default is 1. */
   readonly holders?: number | undefined
-  /** The lock is free again when this program was silent for so long. Default 10. */
+  /**
+   * The lock is released automatically if this application has not renewed it for this many
+   * seconds. The default is 10.
+   */
   readonly leaseSeconds?: number | undefined
-  /** Gives up waiting after this. Default: never. */
+  /** How long to wait for the lock, in ms. By default there is no limit. */
   readonly timeoutMs?: number | undefined
-  /** Stops waiting. */
+  /** Cancels the wait for the lock when it aborts. */
   readonly signal?: AbortSignal | undefined
-  /** For people who ask who has the lock. */
+  /** A description of this holder, shown to people who look up who holds the lock. */
   readonly info?: string | undefined
 }
 
 export interface HeldLease {
   readonly name: string
   /**
-   * Greater than that of all who held the lock before. Whatever it protects can refuse smaller ones
-   * than it has seen.
+   * A fencing token, which is greater than the token of every earlier holder of the lock. The
+   * protected resource can reject requests whose token is smaller than one it has already seen.
    */
   readonly token: number
-  /** Aborts when the lock is lost, or may be soon: stop what needs it. */
+  /**
+   * Aborts when the lock is lost or may soon be lost. Stop all work that needs the lock when it
+   * does.
+   */
   readonly signal: AbortSignal
   release(): Promise<void>
 }
@@ -44,35 +50,43 @@ export interface AcquireOptions {
 
 export interface LeaseService {
   /**
-   * Waits for at most `waitMs`.
-   * @returns its token; 0: others hold the lock, ask again
+   * Requests the lock and waits for at most `waitMs`.
+   * @returns The fencing token, or 0 if others still hold the lock and the caller should ask again.
    */
   acquire(holder: string, options: AcquireOptions): Promise<number>
-  /** False: it is lost. */
+  /** Renews the lease. Returns false if the holder has lost the lock. */
   renew(holder: string): Promise<boolean>
   release(holder: string): Promise<unknown>
 }
 
-/** The lock was not free within `timeoutMs`, or nobody could tell. */
+/**
+ * Thrown when the lock did not become free within `timeoutMs`, or no node answered in that time.
+ */
 export class LockTimeoutError extends Error {
   override readonly name = 'LockTimeoutError'
   readonly code = 'lock_timeout'
 }
 
 const LEASE_SECONDS = 10
-/** Renewals within a lease: some may be lost. */
+/**
+ * The number of renewals per lease period. There are several, so that the lease survives if some
+ * are lost.
+ */
 const RENEWALS = 5
 const ABORTED_AT = 0.8
-/** Of one request. */
+/** The longest time that a single acquire request waits for the lock. */
 const WAIT_MS_MAX = 20_000
-/** After the time to wait, ms: for the answer, and for the election of who gives it. */
+/**
+ * Extra time allowed after the timeout, in ms, for the reply to arrive and for the election of the
+ * leader that sends it.
+ */
 const ANSWER_MS = 3_000
 
 type LeaseEnv = Pick<Env, 'clock' | 'random' | 'timers'>
 
 /**
- * Resolves when this program holds the lock.
- * @throws LockTimeoutError
+ * Resolves when this application holds the lock. Rejects with LockTimeoutError if `timeoutMs`
+ * passes first.
  */
 export function holdLease(
   env: LeaseEnv,
@@ -84,8 +98,8 @@ export function holdLease(
 }
 
 /**
- * Waits for the release of a lock, but not for members without a majority: the lock ends with its
- * lease anyway. Never rejects.
+ * Waits a limited time for a lock to be released, so that the caller does not hang while the Raft
+ * members have no majority. The lock expires with its lease anyway. Never rejects.
  */
 export async function awaitRelease(
   { timers }: Pick<Env, 'timers'>,
@@ -100,7 +114,8 @@ export async function awaitRelease(
 }
 
 /**
- * Only the program of a member gets this error. Its locks, leaders and watches end with the node.
+ * Returns whether the error says that the local node has stopped. Only an application that embeds a
+ * member node gets this error. Its locks, leaderships and watches end with the node.
  */
 export function isNodeStopped(error: unknown): boolean {
   return (error as { readonly code?: unknown }).code === 'node_stopped'
@@ -111,12 +126,12 @@ class Lease {
   readonly #service: LeaseService
   readonly #name: string
   readonly #options: LeaseOptions
-  /** Names this program to the service. */
+  /** The id by which the service knows this holder. */
   readonly #holder: string
   readonly #leaseMs: number
   readonly #timeoutMs: number
   readonly #startMs: number
-  /** Its signal aborts when the lock is lost. */
+  /** The controller whose signal aborts when the lock is lost. */
   readonly #aborter = new AbortController()
   #cancelRenewal: Cancel = () => {}
   #cancelEnd: Cancel = () => {}
@@ -146,7 +161,8 @@ class Lease {
       signal === undefined ? unanswered.signal : AbortSignal.any([signal, unanswered.signal])
     try {
       const token = await this.#waitForToken(ended)
-      // The answer may have waited for long: the time of the lock counts from a renewal.
+      // The grant may have been delayed for a long time, so the lease is timed from a renewal. If
+      // that renewal found the lock lost, there is no token, and the code below starts again.
       if (token !== undefined) return this.#held(token)
     } finally {
       cancelLimit()
@@ -155,7 +171,10 @@ class Lease {
     return holdLease(this.#env, this.#service, this.#name, { ...this.#options, timeoutMs })
   }
 
-  /** Undefined: the lock was granted, and lost before it could be renewed. */
+  /**
+   * Returns the fencing token, or undefined if the lock was granted but then lost before it could
+   * be renewed.
+   */
   async #waitForToken(ended: AbortSignal): Promise<number | undefined> {
     let wasAnswered = false
     for (let failures = 0; ; ) {
@@ -183,7 +202,8 @@ class Lease {
 
   #ask(): Promise<number> {
     const { holders = 1, info = '' } = this.#options
-    // Who waits is heard of again before its place is given up.
+    // Wait for at most half a lease, so that the next request arrives before the service drops this
+    // holder from the waiting list.
     const waitMs = Math.max(0, Math.min(this.#leaseMs / 2, WAIT_MS_MAX, this.#leftMs))
     return this.#service.acquire(this.#holder, { holders, leaseMs: this.#leaseMs, info, waitMs })
   }
@@ -240,8 +260,8 @@ class Lease {
   }
 
   /**
-   * Waits for nobody where the lock can not be asked for: giving it back would only take as long
-   * again.
+   * Withdraws the request for the lock. It waits for the release only if the caller aborted. In the
+   * other cases the request itself has failed, and the release would take just as long to fail.
    */
   async #withdraw(): Promise<void> {
     this.#cancelEnd()

@@ -1,6 +1,6 @@
 /**
- * The log of programs that pass none: warnings and errors go to the console, so that a callback
- * that throws is noticed.
+ * The default log for applications that do not pass one. It writes warnings and errors to the
+ * console, so that an exception in a callback is noticed.
  */
 import type { LogScope } from '../env.ts'
 import { describeThrown } from '../thrown.ts'
@@ -39,7 +39,7 @@ function report(message: string, cause?: unknown): void {
     try {
       console.error(`mpreg: ${message}:`, cause)
     } catch {
-      // An object that can not be shown.
+      // The console failed to format the cause, so log a safe description of it.
       console.error(`mpreg: ${message}: ${describeThrown(cause).message}`)
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Reads what is registered with the OpenTelemetry API in this process, without loading the API. Its
- * major version 1 keeps all that under one key of the global object, so that several copies of it
- * find each other.
+ * Returns whether a tracer provider is registered with the OpenTelemetry API in this process,
+ * without loading the API. Version 1.x of the API keeps its registrations under one key of the
+ * global object, so that several copies of the API can share them.
  */
 export function isOpenTelemetryRegistered(): boolean {
   return registered()?.trace !== undefined

@@ -1,32 +1,39 @@
 /**
- * Periodic callbacks that share their wake-ups.
+ * Schedules periodic callbacks so that they share their wake-ups.
  *
- * To wake a process that sleeps costs more than most of its periodic work: each look at this or
- * that every second would wake it once more. So callbacks of half a second and more run at common
- * ticks, up to one tick later than asked. Each still runs as often as its period says. Those of
- * whole seconds, and of several, wait for every second tick, unless the process is awake: if there
- * are no others, it wakes once a second.
+ * Waking a sleeping process costs more than most periodic work does, and every separate
+ * once-a-second check would add a wake-up. Callbacks with a period of half a second or more
+ * therefore run on common ticks, up to one tick later than requested. On average, each still runs
+ * as often as its period says. Callbacks whose period is a whole number of seconds, or several
+ * seconds long, run only on every second tick unless the process is already awake. If all callbacks
+ * are of that kind, the process wakes at most once a second.
  */
 import type { Cancel, Clock } from '../env.ts'
 
-/** Time between two ticks, ms: the shortest period that waits for one. */
+/** The time between two ticks, in ms. It is also the shortest period that uses shared ticks. */
 export const TICK_MS = 500
-/** Ticks for periods of whole seconds, ms. */
+/** The time between the ticks used for periods of whole seconds, in ms. */
 export const LONG_TICK_MS = 2 * TICK_MS
-/** Periods from here on, ms, are not noticeably longer for it. */
+/**
+ * Periods of at least this many ms always use the long tick, because the extra delay is not
+ * noticeable for them.
+ */
 const LONG_PERIOD_MS = 4 * LONG_TICK_MS
-/** Clocks may miss a tick by a rounding, ms. */
+/** The tolerance, in ms, for clock readings that miss a tick because of rounding. */
 const ROUNDING_MS = 0.5
 
 export interface SharedTicksDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly after: (ms: number, run: () => void) => Cancel
   /**
-   * Where the ticks lie, 0 to {@link LONG_TICK_MS}: programs that start together must not all work
-   * at the same moment.
+   * The offset of the ticks, from 0 to {@link LONG_TICK_MS}. It keeps processes that start together
+   * from all doing their periodic work at the same moment.
    */
   readonly phaseMs: number
-  /** Gets how late each tick came, before its callbacks run. */
+  /**
+   * Called on each tick, before the callbacks run, with the number of ms by which the tick was
+   * late.
+   */
   readonly woken?: (lateMs: number) => void
 }
 
@@ -34,11 +41,14 @@ interface Task {
   readonly periodMs: number
   readonly tickMs: number
   readonly run: () => void
-  /** When it should run; it does at the next tick. */
+  /** The time at which the task is due. It runs on the first tick from then on. */
   dueMs: number
 }
 
-/** @returns schedules a callback. What it throws reaches the timer that woke it. */
+/**
+ * @returns A function that schedules a periodic callback. An exception from a callback propagates
+ *   to the timer that ran it.
+ */
 export function createSharedTicks({
   after,
   clock,
@@ -54,7 +64,8 @@ export function createSharedTicks({
     Math.ceil((dueMs - phaseMs - ROUNDING_MS) / tickMs) * tickMs + phaseMs
 
   function arm(): void {
-    // The end of the tick does it, for all that it has changed.
+    // During a tick there is nothing to do here: `tick` re-arms the timer once at its end, for all
+    // changes.
     if (isTicking) return
     let earliestMs = Number.POSITIVE_INFINITY
     for (const task of tasks) earliestMs = Math.min(earliestMs, tickOf(task))
@@ -74,11 +85,12 @@ export function createSharedTicks({
         if (task.dueMs > now + ROUNDING_MS) continue
         task.dueMs += task.periodMs
         task.run()
-        // What was missed while the process stood still, or the callback ran, is not made up for.
+        // Runs that were missed while the process was frozen or the callback was running are
+        // skipped.
         task.dueMs = Math.max(task.dueMs, clock.monotonic() + 2 * ROUNDING_MS)
       }
     } finally {
-      // Also when a callback threw: all must run again.
+      // The timer is re-armed even if a callback threw, so that all callbacks keep running.
       isTicking = false
       arm()
     }

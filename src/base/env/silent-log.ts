@@ -3,8 +3,8 @@ import type { LogScope } from '../env.ts'
 const drop = (): void => {}
 
 /**
- * The log that drops everything: the default of virtual environments, and of library use without a
- * configured log.
+ * A log that discards everything. It is the default for virtual environments and for library use
+ * without a configured log.
  */
 export const silentLog: LogScope = {
   debugOn: false,

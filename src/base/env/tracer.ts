@@ -1,19 +1,19 @@
 /**
- * Tracing, as seen by the code that does the work: one {@link TraceSpan} for each piece of work,
- * each a child of its cause, here or on another node. The tracer decides where spans go. Code
- * without a tracer, or without a span from it, reports nothing and pays nothing.
+ * The tracing interface for instrumented code. Each piece of work gets one {@link TraceSpan}, which
+ * is a child of the span that caused it, on this node or another. The tracer decides where spans
+ * are sent. Code that has no tracer, or gets no span from it, reports nothing and has no overhead.
  */
 
 /**
- * The position of a piece of work in its trace, as it is sent: W3C trace context
- * (https://www.w3.org/TR/trace-context/), and whether reports are requested.
+ * The position of a piece of work in its trace, as sent on the wire. It consists of the W3C trace
+ * context (https://www.w3.org/TR/trace-context/) and, if requested, the hop reports.
  */
 export interface TraceContext {
   readonly traceparent: string
   readonly tracestate: string | undefined
   /**
-   * Reports of what each node did, as a JSON list; each node adds its own to the answer. Undefined:
-   * no reports were requested.
+   * The reports of what each node did, as a JSON array. Each node adds its own report to the reply.
+   * Undefined if no reports were requested.
    */
   readonly hops: string | undefined
 }
@@ -22,46 +22,59 @@ export type SpanKind = 'internal' | 'server' | 'client' | 'producer' | 'consumer
 export type SpanAttributes = Readonly<Record<string, string | number | boolean | readonly string[]>>
 
 export interface SpanInit {
-  /** The kind of work, one of few words: `call`, `forward`. */
+  /** The kind of work, from a small set of words such as `call` and `forward`. */
   readonly event: string
-  /** Its object, if there are few different names: a function. */
+  /**
+   * What the work acts on, such as the name of a function. Set it only if there are few distinct
+   * values.
+   */
   readonly subject?: string
   readonly kind: SpanKind
   readonly attributes?: SpanAttributes
-  /** Work whose results this one uses. */
+  /** The trace contexts of other work whose results this work uses. */
   readonly links?: readonly TraceContext[]
 }
 
 /** A piece of work in progress. */
 export interface TraceSpan {
-  /** The context for work that this one causes; after its end, with its own report added. */
+  /**
+   * The context to pass to work that this span causes. After the span has ended, the context also
+   * includes the span's own report.
+   */
   readonly context: TraceContext
   child(init: SpanInit): TraceSpan
-  /** Runs the work so that spans created by other means become its children. */
+  /**
+   * Runs `work` with this span active, so that spans created by other instrumentation become its
+   * children.
+   */
   within<T>(work: () => T): T
   set(attributes: SpanAttributes): void
-  /** Adds the reports of other nodes about work it caused: a JSON list, which must be one. */
+  /**
+   * Adds the reports of other nodes about work that this span caused. `hops` must be a valid JSON
+   * array.
+   */
   reported(hops: string): void
-  /** Marks it as failed; the first reason counts. */
+  /** Marks the span as failed. Only the first reason is kept. */
   fail(reason: string): void
-  /** Only the first call counts. */
+  /** Ends the span. Later calls have no effect. */
   end(): void
 }
 
 export interface Tracer {
   /**
-   * Whether work that came without a context begins a trace: called once for each piece of work,
-   * before anything else.
+   * Decides whether work that arrived without a trace context starts a new trace. It is called once
+   * for each piece of work, before any other method.
    */
   begins(): boolean
   /**
-   * Undefined: neither recorded here nor passed on.
-   * @param context of the work this belongs to; undefined: it begins a trace
+   * Starts a span.
+   * @param context The context of the parent work, or undefined to start a new trace.
+   * @returns The span, or undefined if the work is neither recorded here nor propagated.
    */
   start(context: TraceContext | undefined, init: SpanInit): TraceSpan | undefined
   /**
-   * The reports plus one for an event that happens now and has no duration.
-   * @param hops JSON list
+   * Returns `hops` with one more report, for an event that happens now and has no duration.
+   * @param hops The existing reports, as a JSON array.
    */
   note(hops: string, event: string): string
 }

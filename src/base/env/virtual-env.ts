@@ -1,14 +1,14 @@
 /**
- * Virtual time: an {@link Env} in which time passes only when a test or a simulation advances it.
+ * An {@link Env} with virtual time, which passes only when a test or a simulation advances it.
  *
  *     const env = createVirtualEnv({ seed: 7 })
  *     env.timers.after(30_000, () => expire())
- *     // expire() has run, and every promise it settled has been followed
  *     await env.advance(30_000)
+ *     // expire() has run, and so have the continuations of every promise that it settled
  *
- * Due timers run in the order (time, insertion), one at a time. After each one, all promise
- * continuations run before the next, so a program's behaviour depends on the seed and on nothing
- * else.
+ * Due timers run one at a time, ordered by due time and then by creation. After each timer, all
+ * promise continuations run before the next timer does, so the behaviour of the code depends only
+ * on the seed.
  */
 import { heapPop, heapPush } from '../collections/binary-heap.ts'
 import type { Cancel, Clock, Env, LogScope, Timers } from '../env.ts'
@@ -17,11 +17,12 @@ import { macroTurn } from '../real-env.ts'
 import { silentLog } from './silent-log.ts'
 
 export interface VirtualTimeOptions {
-  /** Unix seconds at the start; default 1 700 000 000. */
+  /** The wall-clock time at the start, in Unix seconds. The default is 1 700 000 000. */
   readonly startWall?: number
   /**
-   * Runs the step of a timer. True: it left no promise continuations behind, so the next timer need
-   * not wait for any. By default the clock always waits.
+   * Runs a timer's callback, passed as `step`. It returns true if the callback left no promise
+   * continuations pending, so that the next timer can run without waiting for them. By default the
+   * clock always waits.
    */
   readonly ranDry?: (step: () => void) => boolean
 }
@@ -29,39 +30,48 @@ export interface VirtualTimeOptions {
 /** How many timers may run in a row without a turn of the real event loop. */
 const DRY_STEPS_MAX = 1_000
 
-/** One time line: a clock and its timers. Several Envs (the nodes of a simulation) may share it. */
+/**
+ * A virtual clock and its timers. Several Envs, such as the nodes of a simulation, may share one.
+ */
 export interface VirtualTime {
   readonly clock: Clock
   readonly timers: Timers
-  /** Timers armed and neither fired nor cancelled; a periodic timer counts as one. */
+  /**
+   * The number of timers that have neither fired nor been cancelled. A periodic timer counts as
+   * one.
+   */
   readonly pendingTimers: number
   /**
-   * Lets `ms` milliseconds pass. Rejects with the first error a callback threw, after all due
-   * timers have run.
+   * Advances time by `ms` milliseconds. If callbacks throw, it rejects with the first error after
+   * all due timers have run.
    */
   advance(ms: number): Promise<void>
   /**
-   * Lets time pass, event by event, until `condition` holds; resolves with whether it came to hold
-   * within `limitMs` milliseconds. Checked before the first and after every event.
+   * Advances time one timer at a time until `condition` is true. Resolves with whether that
+   * happened within `limitMs` milliseconds. The condition is checked before the first timer and
+   * after every timer.
    */
   runUntil(condition: () => boolean, limitMs: number): Promise<boolean>
   /**
-   * Steps the wall clock by `seconds` (may be negative) as an operator or NTP would; monotonic time
-   * and timers do not notice.
+   * Steps the wall clock by `seconds`, which may be negative, as an operator or NTP would.
+   * Monotonic time and timers are not affected.
    */
   shiftWall(seconds: number): void
 }
 
 export interface VirtualEnvOptions extends VirtualTimeOptions {
-  /** Fixes every random decision; text seeds make independent streams. */
+  /**
+   * The seed that determines every random decision. Different string seeds give independent
+   * streams.
+   */
   readonly seed: number | string
-  /** Default: {@link silentLog}. */
+  /** The log to write to. The default is {@link silentLog}. */
   readonly log?: LogScope
 }
 
 export interface VirtualEnv extends Env, VirtualTime {}
 
-/** An Env in virtual time, with all chance fixed by `seed`. */
+/** Creates an Env with virtual time, in which `seed` determines all randomness. */
 export function createVirtualEnv(options: VirtualEnvOptions): VirtualEnv {
   const time = createVirtualTime(options)
   const random = createSeededRandom(options.seed, () => time.clock.wall() * 1000)
@@ -82,13 +92,16 @@ export function createVirtualEnv(options: VirtualEnvOptions): VirtualEnv {
 interface Timer {
   dueMs: number
   order: number
-  /** Undefined once cancelled or fired: the heap is cleaned lazily. */
+  /**
+   * The callback, or undefined once the timer has fired or been cancelled. Cancelled timers are
+   * removed from the heap lazily.
+   */
   fn: (() => void) | undefined
   /** The period of `every`; 0 for `after`. */
   readonly everyMs: number
 }
 
-/** A clock at 0 monotonic milliseconds and no timers. */
+/** Creates a virtual clock with no timers, starting at monotonic time 0. */
 export function createVirtualTime(options: VirtualTimeOptions = {}): VirtualTime {
   let startWall = options.startWall ?? 1_700_000_000
   let nowMs = 0
@@ -116,8 +129,8 @@ export function createVirtualTime(options: VirtualTimeOptions = {}): VirtualTime
   }
 
   /**
-   * Runs the earliest timer due by `limitMs`, if there is one. `left`: its continuations have still
-   * to run.
+   * Runs the earliest timer that is due by `limitMs`, if there is one. Returns `left` if the
+   * timer's promise continuations may still have to run.
    */
   const step = (limitMs: number, errors: unknown[]): 'none' | 'done' | 'left' => {
     const timer = nextTimer()
@@ -151,7 +164,8 @@ export function createVirtualTime(options: VirtualTimeOptions = {}): VirtualTime
     running = true
     const errors: unknown[] = []
     try {
-      // Code that the caller ran just before may have continuations that set timers.
+      // First run any promise continuations that the caller has left pending, because they may set
+      // timers.
       await macroTurn()
       let reached = done()
       while (!reached) {

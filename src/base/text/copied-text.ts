@@ -1,10 +1,11 @@
 /**
- * A copy of a text. A substring is a view into the text it was cut from and keeps all of that
- * alive: for a part of a frame, a hundred times its own size. So whatever outlives its frame is
- * copied, and of a text that may be of any length no more than its first `max` characters.
+ * Returns a copy of a string, truncated to `max` characters. A substring is a view into the string
+ * that it was cut from and keeps that whole string in memory. For a part of a frame, that can be a
+ * hundred times its own size. Copy any string that outlives its frame, and pass `max` if its length
+ * is unbounded.
  */
 export function copiedText(text: string, max: number = Number.POSITIVE_INFINITY): string {
   if (text.length > max) return ` ${text.slice(0, max)}`.slice(1)
-  // Joined texts are copied into one when a piece of them is asked for.
+  // Slicing a concatenated string makes the engine flatten it into a new copy.
   return ` ${text}`.slice(1)
 }

@@ -1,14 +1,14 @@
 /**
- * Text of a file, from the bytes that editors, shells and spreadsheets write: UTF-8 with or without
- * a byte-order mark, UTF-16 with one.
+ * Decodes text files in the encodings that editors, shells and spreadsheets write: UTF-8 with or
+ * without a byte-order mark, and UTF-16 with one.
  *
- * Nothing else is guessed: read with the wrong code page, `Zürich` would silently become another
- * name. So other encodings are refused by name.
+ * No other encoding is guessed, because the wrong code page would silently turn `Zürich` into a
+ * different name. Other encodings are rejected with an error that names them.
  */
 
 /**
- * Bytes that are not text of an encoding this product reads. The message completes the sentence
- * "FILE …".
+ * Thrown when bytes are not text in a supported encoding. The message is written to follow a file
+ * name, as in "FILE is UTF-32".
  */
 export class TextEncodingError extends Error {
   readonly code = 'text_encoding'
@@ -16,10 +16,9 @@ export class TextEncodingError extends Error {
 }
 
 /**
- * The text without its byte-order mark, and with every line end as `\n`.
- *
- * @throws TextEncodingError saying what the bytes seem to be, where the first wrong one stands, and
- *   what to do
+ * Returns the text without its byte-order mark and with all line endings converted to `\n`.
+ * @throws {TextEncodingError} If the encoding is not supported. The message says what the encoding
+ *   seems to be, where the first invalid byte is, and how to fix the file.
  */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = markedEncoding(bytes)
@@ -62,12 +61,18 @@ function markedEncoding(
   return undefined
 }
 
-/** Old Macintosh line ends count too: otherwise a whole file could be one comment. */
+/**
+ * Classic Mac OS line endings (a lone CR) are converted too. Otherwise a whole file could be read
+ * as one comment line.
+ */
 function withPlainLineEnds(text: string): string {
   return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text
 }
 
-/** Decodes line by line: a byte of a line end never is a part of another character in UTF-8. */
+/**
+ * Finds the first invalid byte by decoding line by line. This is safe because in UTF-8 a newline
+ * byte is never part of another character.
+ */
 function firstWrongByte(bytes: Uint8Array): { readonly line: number; readonly byte: number } {
   const decoder = new TextDecoder('utf-8', { fatal: true })
   let line = 1
@@ -86,8 +91,8 @@ function firstWrongByte(bytes: Uint8Array): { readonly line: number; readonly by
 }
 
 /**
- * In a code page each letter is one byte. So the first byte that can not begin a character, or that
- * lacks its continuation, is the wrong one.
+ * Returns the first byte that cannot start a UTF-8 character or lacks its continuation bytes. In a
+ * legacy code page each letter is one byte, so this byte is the offending letter.
  */
 function wrongByte(line: Uint8Array): number {
   const text = new TextDecoder('utf-8').decode(line)

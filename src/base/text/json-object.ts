@@ -1,11 +1,11 @@
-/** Parsed JSON whose shape nobody has checked. */
+/** A parsed JSON object whose shape has not been validated. */
 export type JsonObject = Readonly<Record<string, unknown>>
 
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** The member at the end of the path; undefined when there is none. */
+/** Returns the property at the end of the path, or undefined if there is none. */
 export function memberAt(value: unknown, ...path: readonly string[]): unknown {
   let found = value
   for (const key of path) {
@@ -15,7 +15,7 @@ export function memberAt(value: unknown, ...path: readonly string[]): unknown {
   return found
 }
 
-/** Undefined when the text is not JSON, or no object. */
+/** Parses a JSON object. Returns undefined if the text is not valid JSON or not an object. */
 export function parsedObject(text: string): JsonObject | undefined {
   try {
     const value: unknown = JSON.parse(text)

@@ -1,8 +1,8 @@
-/** Advice for an address on which a program can not listen. */
+/** Builds the advice shown when a process cannot listen on an address. */
 
 /**
- * One sentence.
- * @param settings the operator's names for host and port
+ * Returns one sentence of advice for a listen error.
+ * @param settings The names of the host and port settings, as the operator knows them.
  */
 export function listenAdvice(
   error: unknown,

@@ -1,6 +1,7 @@
 /**
- * The names in a text that lists several: `beta, gamma` are two. The rule is the same in files,
- * options and programs. Without it the text would be one name, which nothing ever has.
+ * Splits a comma-separated list, so that `beta, gamma` gives two names. The same rule applies in
+ * files, on the command line and in application code. Without the split, the whole string would be
+ * one name that never matches anything.
  */
 export function listedNames(text: string): readonly string[] {
   return text.split(',').map((name) => name.trim())

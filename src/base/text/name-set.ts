@@ -1,19 +1,22 @@
 /**
- * Lists of names that protect something: functions, clusters, tenants, tags.
+ * Name lists used in access rules, for functions, clusters, tenants and tags.
  *
- * `*` stands for any run of characters, dots included, so that an entry never covers less than it
- * seems to: `queue_*`, `bank.*`, `*.admin`, and `*` for everything. `#`, the other wildcard of
- * topics, means the same here.
+ * `*` matches any sequence of characters, including dots, so that an entry never covers less than
+ * it appears to. Examples are `queue_*`, `bank.*`, `*.admin`, and `*` for everything. `#`, the
+ * other topic wildcard, means the same as `*` here.
  */
 import { matchesRuns } from '../topics/topic-glob.ts'
 
-/** The part of a set that a guard needs; a `Set` of names has it. */
+/** The part of the `Set` interface that access checks need. A `Set` of names implements it. */
 export interface NameSet {
   readonly size: number
   has(name: string): boolean
 }
 
-/** The names and patterns of a list. Plain names cost one look-up, each pattern one comparison. */
+/**
+ * Builds a set from a list of names and patterns. A test costs one look-up for all plain names,
+ * plus one comparison per pattern.
+ */
 export function nameSet(entries: Iterable<string>): NameSet {
   const names = new Set<string>()
   const patterns: string[] = []
@@ -28,7 +31,10 @@ export function nameSet(entries: Iterable<string>): NameSet {
   }
 }
 
-/** The same for a short list that is seldom used. */
+/**
+ * Returns whether any entry matches `name`, without building a set. Use it for short lists that are
+ * seldom checked.
+ */
 export function coversName(entries: readonly string[], name: string): boolean {
   return (
     entries.includes(name) ||
@@ -41,14 +47,14 @@ export function hasWildcard(entry: string): boolean {
 }
 
 /**
- * Signs of other pattern languages: here they would be plain characters, and the entry would never
- * match.
+ * Special characters of other pattern languages. They would be literals here, so an entry that uses
+ * them would never match.
  */
 const FOREIGN_WILDCARDS = /[?[\]{}^$|\\]/
 
 /**
- * Why an entry can not mean what its author intended; undefined when it can. It completes a
- * sentence that begins with the entry.
+ * Explains why an entry cannot mean what its author intended, or returns undefined if the entry is
+ * fine. The explanation is worded to follow the entry in an error message.
  */
 export function nameEntryFault(entry: string): string | undefined {
   const sign = FOREIGN_WILDCARDS.exec(entry)?.[0]

@@ -1,22 +1,22 @@
 /**
- * Makes foreign text safe to read on a terminal or in a message: on one line, without characters
- * that move the cursor, change colours or reverse the direction of writing, and not too long. The
- * time this takes grows with the text shown, not with the text given.
+ * Makes untrusted text safe to show on a terminal or in a message. The result is one line of
+ * limited length, without characters that move the cursor, change colours or reverse the writing
+ * direction. The running time depends on the length of the output, not of the input.
  */
 
-/** Characters shown of a text by default. */
+/** The default maximum number of characters shown. */
 const SHOWN_MAX = 200
 
 /**
- * Control characters, line ends of every kind, marks and changes of direction, lone surrogates, and
- * characters without a shape of their own.
+ * Matches control characters, all kinds of line endings, bidirectional marks and overrides, lone
+ * surrogates, and invisible characters.
  */
 const UNPRINTABLE =
   /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u061c\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff\ufff9-\ufffb\u{e0000}-\u{e007f}]/gu
 
 /**
- * At most `max` characters of `text`, then how many were left out; what can not be printed as its
- * escape: `\n`, `\u001b`.
+ * Returns at most `max` characters of `text`, followed by its full length if it was truncated.
+ * Unprintable characters are replaced by escapes such as `\n` and `\u001b`.
  */
 export function printable(text: string, max: number = SHOWN_MAX): string {
   if (text.length <= max) return escaped(text)
@@ -25,9 +25,9 @@ export function printable(text: string, max: number = SHOWN_MAX): string {
 }
 
 /**
- * JSON text of the same value whose strings hold nothing that {@link printable} would not show:
- * JSON leaves characters raw that terminals act on, such as U+009B. Blanks and line ends between
- * its tokens stay.
+ * Returns equivalent JSON in which every character that {@link printable} would escape is escaped.
+ * This is needed because JSON leaves some characters unescaped that terminals act on, such as
+ * U+009B. Whitespace between tokens is preserved.
  */
 export function printableJson(json: string): string {
   return json.replace(UNPRINTABLE, (character) => {
@@ -54,7 +54,7 @@ function escapeOf(character: string): string {
   return point > 0xffff ? `\\u{${point.toString(16)}}` : `\\u${point.toString(16).padStart(4, '0')}`
 }
 
-/** Whether a cut there would separate the two halves of a character. */
+/** Returns whether cutting the text at `end` would split a surrogate pair. */
 function endsInHalf(text: string, end: number): boolean {
   const last = text.charCodeAt(end - 1)
   return last >= 0xd800 && last < 0xdc00

@@ -1,4 +1,7 @@
-/** Programs spell names in camelCase; files and the wire spell them in snake_case. */
+/**
+ * Converts names between the camelCase used in code and the snake_case used in files and on the
+ * wire.
+ */
 import { defined } from '../defined.ts'
 
 /** `logLevel` -> `log_level`. */
@@ -7,8 +10,8 @@ export function snakeCase(key: string): string {
 }
 
 /**
- * Options of a program as the wire names them, without those that are `undefined`. Values stay as
- * they are.
+ * Converts the keys of an options object to their snake_case wire names and omits `undefined`
+ * options. The values are not converted.
  */
 export function snakeCased(options: object): Record<string, unknown> {
   return Object.fromEntries(
@@ -20,5 +23,7 @@ export type CamelCase<Key> = Key extends `${infer Head}_${infer Tail}`
   ? `${Head}${Capitalize<CamelCase<Tail>>}`
   : Key & string
 
-/** A record of the wire as options of a program. */
+/**
+ * The options object for a wire record: the keys are in camelCase, and all of them are optional.
+ */
 export type CamelCased<T> = { readonly [Key in keyof T as CamelCase<Key>]?: T[Key] | undefined }

@@ -1,9 +1,9 @@
 /**
- * Lists of web origins: `https://shop.example.org`, and `https://*.example.org` for any host below
- * `example.org`, at any depth.
+ * Matches lists of web origins. An entry is either exact, like `https://shop.example.org`, or a
+ * wildcard like `https://*.example.org`, which matches subdomains of `example.org` at any depth.
  */
 
-/** @param entry in normal form, as `URL.origin` gives it */
+/** @param entry A list entry in normal form, as `URL.origin` returns it. */
 export function originMatches(entry: string, origin: string): boolean {
   const star = entry.indexOf(ANY_HOST_BELOW)
   if (star < 0) return entry === origin
@@ -16,7 +16,10 @@ export function originMatches(entry: string, origin: string): boolean {
   )
 }
 
-/** The normal form of an entry; undefined when it is no origin, or has a star elsewhere. */
+/**
+ * Returns the normal form of an entry, or undefined if it is not an origin or has a `*` anywhere
+ * except as the first label of the host.
+ */
 export function normalOrigin(entry: string): string | undefined {
   const url = URL.parse(entry)
   if (url === null || url.origin === 'null' || entry.replace(ANY_HOST_BELOW, '://').includes('*'))

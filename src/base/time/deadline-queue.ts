@@ -1,12 +1,15 @@
 /**
- * Many deadlines, one timer.
+ * Tracks many deadlines with a single timer.
  *
  * Requests nearly always finish before their deadline, so adding and removing must be cheap.
- * Deadlines with the same timeout arrive in order: they go to the end of a linked list, and a
- * removal unlinks its entry at once. A few lists ("lanes") serve a few different timeouts side by
- * side, as in patience sorting: a deadline joins the lane with the latest end that is not after it.
- * A deadline that fits no lane goes to a binary heap. One timer is set for the earliest deadline.
- * Removals do not change it; if it finds nothing due, it is set anew.
+ * Deadlines with the same timeout arrive in order, so they are appended to a linked list, from
+ * which an entry can be unlinked in constant time. A few such lists ("lanes") handle a few
+ * different timeouts side by side. As in patience sorting, a deadline joins the lane whose last
+ * deadline is the latest one that is not after it. A deadline that fits no lane goes into a binary
+ * heap.
+ *
+ * One timer is set for the earliest deadline. Removals do not change the timer. If it fires and
+ * finds nothing due, it is set again.
  */
 import type { Cancel, Clock, Timers } from '../env.ts'
 
@@ -23,14 +26,14 @@ export interface DeadlineQueueDeps<T> {
 /** What `add` returns and `remove` takes. */
 export interface DeadlineHandle<T> {
   readonly item: T
-  /** On the clock's monotonic scale. */
+  /** The deadline, in the clock's monotonic time. */
   readonly deadlineMs: number
 }
 
 interface Entry<T> extends DeadlineHandle<T> {
-  /** Adding order: the tie-breaker between equal deadlines. */
+  /** The insertion order, which breaks ties between equal deadlines. */
   readonly order: number
-  /** The lane's number, IN_HEAP or GONE. */
+  /** Where the entry is stored: the index of its lane, IN_HEAP or GONE. */
   place: number
   prev: Entry<T> | undefined
   next: Entry<T> | undefined
@@ -46,8 +49,8 @@ const LANES = 4
 const IN_HEAP = -1
 const GONE = -2
 /**
- * Adding and subtracting milliseconds as doubles may miss by a rounding: a deadline this near
- * counts as reached.
+ * A deadline this close counts as reached, because floating-point arithmetic on milliseconds has
+ * rounding errors.
  */
 const ROUNDING_MS = 0.001
 
@@ -71,7 +74,7 @@ export class DeadlineQueue<T> {
     this.#onExpire = deps.onExpire
   }
 
-  /** Items waiting. */
+  /** The number of items in the queue. */
   get size(): number {
     return this.#size
   }
@@ -98,7 +101,9 @@ export class DeadlineQueue<T> {
     return entry
   }
 
-  /** Takes the item out before its deadline; false when it has expired or was removed already. */
+  /**
+   * Removes an item before its deadline. Returns false if it has already expired or been removed.
+   */
   remove(handle: DeadlineHandle<T>): boolean {
     const entry = handle as Entry<T>
     if (entry.place === GONE) return false
@@ -110,9 +115,9 @@ export class DeadlineQueue<T> {
   }
 
   /**
-   * Sets the timer anew if it was set for a deadline that has been removed. For queues with few
-   * deadlines, of which most are removed: it costs as much as a timer, and saves a process at rest
-   * a wake-up for nothing.
+   * Resets the timer if it was set for a deadline that has since been removed. This costs as much
+   * as setting a timer and saves an idle process a useless wake-up. Use it for queues that have few
+   * deadlines, most of which are removed.
    */
   settle(): void {
     const first = this.#earliest()
@@ -122,7 +127,10 @@ export class DeadlineQueue<T> {
     this.#timers.forgetCancelled?.()
   }
 
-  /** Cancels the timer and forgets all items without expiring them. Adding again starts anew. */
+  /**
+   * Cancels the timer and discards all items without expiring them. The queue can be used again
+   * afterwards.
+   */
   close(): void {
     for (const lane of this.#lanes) {
       for (let entry = lane.head; entry !== undefined; entry = entry.next) entry.place = GONE
@@ -205,7 +213,7 @@ export class DeadlineQueue<T> {
         this.#onExpire(first.item)
       }
     } finally {
-      // Also when a callback threw: the others must still expire.
+      // The timer is set again even if a callback threw, so that the other items still expire.
       const next = this.#earliest()
       if (next !== undefined && next.deadlineMs < this.#armedForMs) this.#arm(next.deadlineMs)
     }

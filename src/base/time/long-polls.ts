@@ -1,11 +1,12 @@
 /**
- * Waits for news about many things with few requests. A request (a long poll) names some of them,
- * and is answered when there is news of one, or when its wait is over. What is still of interest
- * goes into the next request, together with what was added meanwhile.
+ * Waits for updates on many items with few requests. Each request is a long poll that names some of
+ * the items. It is answered when one of them has an update or when its wait time ends. The items
+ * that are still watched then go into the next request, together with any that were added in the
+ * meantime.
  *
- * A request can not be amended, so things that are added one by one begin one request each. Beyond
- * {@link LONG_POLLS_MAX} of them there is a single short one at a time, which gathers all things
- * that have no request.
+ * An open request cannot be amended, so items that are added one at a time each start their own
+ * request. Once {@link LONG_POLLS_MAX} long polls are open, the remaining items share short polls,
+ * of which only one is open at a time.
  */
 import type { Env } from '../env.ts'
 import { backOff } from './retry.ts'
@@ -16,8 +17,8 @@ const SHORT_WAIT_MS = 100
 const ITEMS_PER_POLL = 500
 
 /**
- * Makes one request, and passes on its news. If it rejects, the items are asked for again after a
- * pause.
+ * Sends one request and delivers the updates in its reply. If it rejects, the items are polled
+ * again after a back-off.
  */
 export type Poll<Item> = (items: readonly Item[], waitMs: number) => Promise<void>
 
@@ -25,17 +26,17 @@ export class LongPolls<Item> {
   readonly #env: Pick<Env, 'random' | 'timers'>
   readonly #poll: Poll<Item>
   readonly #items = new Set<Item>()
-  /** Items that are in no request, the one that has waited longest first. */
+  /** The items that are not part of any open request, longest waiting first. */
   readonly #idle = new Set<Item>()
   /**
-   * Ends the pauses after failures when nothing is of interest any more, so that no timer keeps the
-   * process alive.
+   * Aborts the back-off delays when no item is watched any more, so that no timer keeps the process
+   * alive.
    */
   #pauses = new AbortController()
   #longPolls = 0
   #isShortPollOpen = false
   #isScheduled = false
-  /** Requests that failed in a row. */
+  /** The number of consecutive failed requests. */
   #failures = 0
 
   constructor(env: Pick<Env, 'random' | 'timers'>, poll: Poll<Item>) {
@@ -51,14 +52,14 @@ export class LongPolls<Item> {
     return this.#items.has(item)
   }
 
-  /** Items that are added in one turn share a request. */
+  /** Starts watching an item. Items added in the same turn of the event loop share a request. */
   add(item: Item): void {
     this.#items.add(item)
     this.#idle.add(item)
     this.#schedule()
   }
 
-  /** A request that names the item runs on. */
+  /** Stops watching an item. An open request that names the item is not cancelled. */
   delete(item: Item): void {
     this.#items.delete(item)
     this.#idle.delete(item)
@@ -76,7 +77,7 @@ export class LongPolls<Item> {
     })
   }
 
-  /** Never rejects. */
+  /** Polls once for a batch of idle items. Never rejects. */
   async #run(): Promise<void> {
     const items: Item[] = []
     for (const item of this.#idle) {

@@ -1,16 +1,16 @@
 /**
- * Sums over a recent period.
+ * Keeps a sum over a sliding window of time.
  *
- * The window is a ring of equal buckets. The current bucket is still filling; the oldest is dropped
- * as a whole when a new one begins. So memory is fixed, recording costs an addition, and the total
- * covers between (buckets - 1) / buckets and all of the window.
+ * The window is a ring of equally long buckets. The current bucket is still filling, and the oldest
+ * one is dropped as a whole when a new one begins. Memory is therefore fixed, recording costs one
+ * addition, and the total covers between (buckets - 1) / buckets of the window and all of it.
  */
 import type { Clock } from '../env.ts'
 
 export interface SlidingWindowOptions {
   /** Length of the window in milliseconds. */
   readonly windowMs: number
-  /** Number of buckets; more make the result smoother. */
+  /** The number of buckets. More buckets give a smoother result. */
   readonly buckets: number
 }
 
@@ -19,10 +19,10 @@ export class SlidingWindow {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #bucketMs: number
   readonly #sums: Float64Array
-  /** The number of the bucket that is filling, counted from time 0 of the clock. */
+  /** The sequence number of the current bucket, counted from time 0 of the clock. */
   #latest: number
   /**
-   * The current bucket's place in the ring, and the time at which it ends: stored so that recording
+   * The current bucket's index in the ring and its end time. They are stored so that recording
    * needs no division.
    */
   #slot: number
@@ -39,8 +39,8 @@ export class SlidingWindow {
   }
 
   /**
-   * Counts `amount` now. A caller that has just read the clock passes `nowMs`: a second reading
-   * would cost more than everything else here.
+   * Adds `amount` to the current bucket. A caller that has just read the clock should pass `nowMs`,
+   * because reading it again would cost more than the rest of this method.
    */
   record(amount = 1, nowMs = this.#clock.monotonic()): void {
     if (nowMs >= this.#endMs) this.#moveTo(nowMs)
@@ -66,8 +66,8 @@ export class SlidingWindow {
     this.#latest = bucket
     this.#slot = bucket % this.#sums.length
     this.#endMs = (bucket + 1) * this.#bucketMs
-    // Summed anew rather than subtracted: with fractions, subtraction would leave an error that
-    // never goes away.
+    // Recompute the total instead of subtracting the dropped buckets. With fractional amounts,
+    // subtraction would leave a permanent rounding error.
     let total = 0
     for (const sum of this.#sums) total += sum
     this.#total = total

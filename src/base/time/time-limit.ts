@@ -1,9 +1,9 @@
 import type { Timers } from '../env.ts'
 
 /**
- * Runs a function that may hang. Rejects when its time is over, and takes no notice of what becomes
- * of it then.
- * @param onTimeout makes the error, and can tell the function to end
+ * Runs a function that may hang, and rejects if it has not finished within `timeoutMs`. Any later
+ * result or error from the function is ignored.
+ * @param onTimeout Creates the error to reject with. It may also tell the function to stop.
  */
 export function withTimeLimit<T>(
   timers: Pick<Timers, 'after'>,

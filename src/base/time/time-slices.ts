@@ -1,13 +1,17 @@
 import type { Env } from '../env.ts'
 
-/** Longer, and calls that wait for the event loop would notice. */
+/**
+ * The length of a time slice. A longer one would noticeably delay calls that are waiting for the
+ * event loop.
+ */
 const SLICE_MS = 2
-/** Items between two looks at the clock. */
+/** A bit mask that makes the loop read the clock only once every 64 items. */
 const LOOK_MASK = 63
 
 /**
- * Does something with many items without holding up the process: whenever that has taken some
- * milliseconds, others get their turn. A few items are done when this returns its promise.
+ * Calls `work` for each item without blocking the event loop: it yields to other tasks every few
+ * milliseconds. A small number of items is processed synchronously, before this function returns
+ * its promise.
  */
 export async function inTimeSlices<T>(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,

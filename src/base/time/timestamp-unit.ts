@@ -1,9 +1,9 @@
-/** The year 5138; in milliseconds, the spring of 1973. */
+/** As Unix seconds this is the year 5138, and as Unix milliseconds it is the spring of 1973. */
 const SECONDS_MAX = 1e11
 
 /**
- * Whether a time in Unix seconds was given in milliseconds, the unit of JavaScript: such a time
- * would never come.
+ * Returns whether a timestamp that should be in Unix seconds appears to be in milliseconds,
+ * JavaScript's usual unit. Read as seconds, such a time would never be reached.
  */
 export function looksLikeMilliseconds(unixSeconds: number): boolean {
   return unixSeconds >= SECONDS_MAX

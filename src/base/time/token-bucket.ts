@@ -1,15 +1,15 @@
 /**
- * Token buckets: a long-term rate with a burst on top (RFC 2697 calls them committed rate and burst
- * size).
+ * Token buckets limit a long-term rate while allowing a burst on top of it. RFC 2697 calls these
+ * the committed rate and the burst size.
  *
- * No timer adds tokens: the balance is computed from the elapsed time on each request.
+ * No timer adds tokens. The balance is computed from the elapsed time on each request.
  */
 import type { Clock } from '../env.ts'
 
 export interface TokenBucketOptions {
-  /** Tokens that return each second. */
+  /** The number of tokens added per second. */
   readonly ratePerSecond: number
-  /** The most tokens saved up, and the balance at the start. */
+  /** The capacity of the bucket, which is also its initial balance. */
   readonly burst: number
 }
 
@@ -37,8 +37,8 @@ export class TokenBucket {
   }
 
   /**
-   * Milliseconds until `tokens` will be there if none are taken meanwhile; Infinity when they never
-   * will (more than the burst).
+   * Returns the number of milliseconds until `tokens` are available, provided that none are taken
+   * in the meantime. Returns Infinity if `tokens` exceeds the burst size.
    */
   waitMs(tokens = 1): number {
     this.#refill()
@@ -46,7 +46,7 @@ export class TokenBucket {
     return Math.max(0, (tokens - this.#tokens) / this.#ratePerMs)
   }
 
-  /** Whether the bucket is full again, so that removing it changes nothing. */
+  /** Whether the bucket is full. A full bucket is the same as a new one, so it can be discarded. */
   get full(): boolean {
     this.#refill()
     return this.#tokens >= this.#burst
@@ -60,25 +60,26 @@ export class TokenBucket {
 }
 
 export interface KeyedRateLimiterOptions extends TokenBucketOptions {
-  /** The most keys remembered at once. */
+  /** The maximum number of keys tracked at once. */
   readonly keysMax: number
 }
 
 /**
- * One token bucket for each key (client, peer, tenant), for a bounded number of keys. When there is
- * no room for a new key, the least recently used key is removed. If it returns, it starts with a
- * full burst: that favours callers and bounds memory.
+ * Keeps one token bucket per key (a client, peer or tenant) for a bounded number of keys. When
+ * there is no room for a new key, the least recently used key is evicted. An evicted key that comes
+ * back starts with a full bucket, which errs in the caller's favour and keeps memory bounded.
  */
 export class KeyedRateLimiter {
   /**
-   * Keys removed before their bucket was full again: above 0, `keysMax` is too small for the
-   * traffic.
+   * The number of keys evicted before their bucket had refilled. A value above 0 means that
+   * `keysMax` is too small for the traffic.
    */
   evictedEarly = 0
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #options: KeyedRateLimiterOptions
   /**
-   * In order of last use: a Map iterates in order of insertion, and a key used is inserted again.
+   * The buckets, least recently used first. A Map iterates in insertion order, and each use of a
+   * key reinserts it.
    */
   readonly #buckets = new Map<string, TokenBucket>()
 
@@ -92,13 +93,14 @@ export class KeyedRateLimiter {
     return this.#buckets.size
   }
 
-  /** Takes `tokens` from the bucket of `key`; false when that key is over its rate. */
+  /** Takes `tokens` from the bucket of `key`. Returns false if that key has exceeded its rate. */
   tryTake(key: string, tokens = 1): boolean {
     return this.#bucket(key).tryTake(tokens)
   }
 
   /**
-   * Milliseconds until `key` may take `tokens`, for a "retry after". An unknown key is not added.
+   * Returns the number of milliseconds until `key` may take `tokens`, for use as a "retry after"
+   * hint. It does not create a bucket for an unknown key.
    */
   waitMs(key: string, tokens = 1): number {
     return (this.#buckets.get(key) ?? new TokenBucket(this.#clock, this.#options)).waitMs(tokens)

@@ -1,19 +1,20 @@
 /**
- * Decides whether an item waits for the others of its turn of the event loop. A sender of single
- * items must not wait: the first item of a turn is sent at once, unless the previous turn had
- * several. A turn ends with its microtasks, so it is the same in a simulation as on sockets.
+ * Decides whether an item is sent at once or batched with the other items of the same event loop
+ * turn. A sender of single items must not be delayed, so the first item of a turn is sent at once
+ * unless the previous turn had several. The end of a turn is detected with a microtask, so turns
+ * are the same in a simulation as on real sockets.
  */
 export class TurnCounter {
   readonly #onEnd: () => void
   #count = 0
   #hadSeveral = false
 
-  /** @param onEnd called at the end of each turn that had an item */
+  /** @param onEnd Called at the end of each turn in which an item was added. */
   constructor(onEnd: () => void) {
     this.#onEnd = onEnd
   }
 
-  /** Counts an item. True: it is likely the only one of its turn. */
+  /** Counts an item. Returns true if it is probably the only item of this turn. */
   add(): boolean {
     if (++this.#count > 1) return false
     queueMicrotask(this.#end)

@@ -1,13 +1,14 @@
 /**
- * The edges of a trie: (node, segment) -> child, all of them integers.
+ * A hash table for the edges of a trie. It maps (node, segment) to a child, and all three are
+ * integers.
  *
- * Open addressing with linear probing, at most half full. Deletion moves later entries back (Knuth,
- * TAOCP 6.4, algorithm R), so there are no tombstones.
+ * The table uses open addressing with linear probing and is at most half full. Deletion moves later
+ * entries back (Knuth, TAOCP 6.4, algorithm R), so there are no tombstones.
  */
 export class EdgeTable {
   /**
-   * Four integers for each slot, so that it lies within a cache line: node, segment, child, unused.
-   * A child of 0 means the slot is free.
+   * Each slot is four integers: node, segment, child, and an unused one that keeps the slot within
+   * one cache line. A child of 0 marks a free slot.
    */
   #slots = new Int32Array(8 << 2)
   #mask = 7
@@ -44,8 +45,8 @@ export class EdgeTable {
       hole = (hole + 1) & mask
     for (let i = (hole + 1) & mask; slots[(i << 2) + 2] !== 0; i = (i + 1) & mask) {
       const home = edgeHash(slots[i << 2] as number, slots[(i << 2) + 1] as number) & mask
-      // An entry may move into the hole unless its home lies cyclically after the hole: it could
-      // then not be found.
+      // An entry may move into the hole unless its home slot lies cyclically after the hole. In
+      // that case a look-up would no longer find it.
       if (((i - home) & mask) >= ((i - hole) & mask)) {
         slots.copyWithin(hole << 2, i << 2, (i << 2) + 4)
         hole = i

@@ -1,21 +1,25 @@
 /**
- * Presence as programs see it, at a client or at a node: the members of a topic, and each join and
- * leave.
+ * The presence API that applications use on a client or a node. It reports the members of a topic
+ * and each join and leave.
  */
 
 /** A subscription that was made with the option `presence`. */
 export interface Member<T = unknown> {
   /**
-   * Stays the same across reconnects, and when a cluster client moves. Each subscription has its
-   * own: a user with two tabs is two members.
+   * The id of the member. It stays the same across reconnects and when a cluster client moves to
+   * another node. Each subscription has its own id, so a user with two tabs open is two members.
    */
   readonly id: string
   /**
-   * The name of its token. Null: it has none, it is the program of a node, or its node has not
-   * proved to be one (docs/rights.md).
+   * The name of the member's token. It is null if the member has no token, is an application that
+   * embeds a node, or is connected to a peer that has not proved that it is a node (see
+   * docs/rights.md).
    */
   readonly identity: string | null
-  /** What it passed as `presence`. Nothing checks whether this is true. */
+  /**
+   * The value that the member passed as the `presence` option. It is not verified, so a member can
+   * claim anything.
+   */
   readonly data: T
 }
 
@@ -37,18 +41,22 @@ export interface PresenceWatch<T = unknown> {
   unsubscribe(): Promise<void>
 }
 
-/** Who listens to a topic, on all nodes of the cluster. Clients and nodes have these methods. */
+/**
+ * Reports who is subscribed to a topic, across all nodes of the cluster. Both clients and nodes
+ * have these methods.
+ */
 export interface Presence {
   /**
-   * The members of a topic. It takes the right to subscribe to the topic, and does not make the
-   * caller a member.
+   * Returns the members of a topic. It requires permission to subscribe to the topic, and does not
+   * make the caller a member.
    */
   presence<T = unknown>(topic: string): Promise<readonly Member<T>[]>
   /**
-   * Reports the present members, and then each join and leave once. Resolves after the first event.
-   * After a reconnect it reports the difference: a member that came and went meanwhile is not
-   * reported.
-   * @example await client.watchPresence<{ name: string }>('room.7', ({ members }) => show(members))
+   * Reports the current members, and then each join and leave once. Resolves after the first event.
+   * After a reconnect it reports only the difference, so a member that both joined and left in the
+   * meantime is not reported.
+   * @example
+   * await client.watchPresence<{ name: string }>('room.7', ({ members }) => show(members))
    */
   watchPresence<T = unknown>(
     topic: string,
@@ -59,26 +67,32 @@ export interface Presence {
 
 export interface WatchPresenceOptions {
   /**
-   * Called once when a client's watch ends without `unsubscribe`: the client ended, or the node
-   * refused the watch after a reconnect.
+   * Called once if a client's watch ends without a call to `unsubscribe`, either because the client
+   * has closed or because the node refused the watch after a reconnect.
    */
   readonly onLost?: ((cause: Error) => void) | undefined
 }
 
-/** What a node sends to a watcher: first all members, then changes. */
+/**
+ * A report from a node to a watcher. The first report lists all members, and later ones list
+ * changes.
+ */
 export type PresenceReport<M = Member> =
   | { readonly members: readonly M[] }
   | { readonly joined: readonly M[]; readonly left: readonly string[] }
 
-/** Why a text can have no presence, as a sentence for the program; undefined: it is a topic. */
+/**
+ * Returns an error message for the application if `topic` cannot be used for presence, or undefined
+ * if it is a valid topic.
+ */
 export function presenceTopicProblem(topic: unknown): string | undefined {
   if (typeof topic === 'string' && topic !== '' && !/[*#]/.test(topic)) return undefined
   return `presence needs a topic without wildcards, such as 'room.7'; got '${String(topic)}'`
 }
 
 /**
- * Turns the reports of nodes into events. A later list of all members, which follows a reconnect,
- * becomes joins and leaves.
+ * Converts the presence reports from nodes into events. The full member list that follows a
+ * reconnect is converted into join and leave events.
  */
 export class MemberList<T> {
   readonly #members = new Map<string, Member<T>>()
@@ -86,7 +100,7 @@ export class MemberList<T> {
   #hasBegun = false
   #isClosed = false
 
-  /** @param emit must not throw */
+  /** @param emit Receives each event. It must not throw. */
   constructor(emit: (event: PresenceEvent<T>) => void) {
     this.#emit = emit
   }
@@ -108,7 +122,7 @@ export class MemberList<T> {
     }
   }
 
-  /** No event follows, not even the rest of a report. */
+  /** Stops all further events, including those for the rest of a report that is being applied. */
   close(): void {
     this.#isClosed = true
   }

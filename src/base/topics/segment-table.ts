@@ -1,16 +1,17 @@
 /**
- * The segments of topic patterns, interned: each text has a small number while it is in use.
+ * Interns the segments of topic patterns. Each distinct segment has a small integer id for as long
+ * as it is in use.
  *
- * A hash table of its own rather than a Map, so that a part of a topic can be looked up without
- * creating a string. The hash is FNV-1a. Its start value changes when segments crowd together in
- * the table, so texts that were made to collide do not slow it down for long. Open addressing with
- * linear probing, at most half full; deletion moves later entries back (Knuth, TAOCP 6.4, algorithm
- * R).
+ * This is a custom hash table rather than a Map, so that part of a topic can be looked up without
+ * creating a substring. The hash is FNV-1a. Its initial value changes when a probe sequence gets
+ * too long, so strings crafted to collide do not slow the table down for long. The table uses open
+ * addressing with linear probing and is at most half full. Deletion moves later entries back
+ * (Knuth, TAOCP 6.4, algorithm R).
  */
 
-/** Numbers start at 1; 0 means "no such segment". */
+/** Segment ids start at 1. An id of 0 means "no such segment". */
 export class SegmentTable {
-  /** What the hash of a segment starts from; see {@link hashStep}. */
+  /** The initial value for the hash of a segment. See {@link hashStep}. */
   hashStart = 0x811c9dc5 | 0
   #slots = new Int32Array(16)
   #mask = 15
@@ -21,12 +22,12 @@ export class SegmentTable {
   readonly #users: number[] = [0]
   readonly #free: number[] = []
 
-  /** The number of the segment `text[from .. to)`. */
+  /** Returns the id of the segment `text[from .. to)`, or 0 if it is unknown. */
   find(text: string, from: number, to: number): number {
     return this.findHashed(this.#hash(text, from, to), text, from, to)
   }
 
-  /** The same for a caller who has computed the hash on the way. */
+  /** Like `find`, for a caller that has already computed the hash. */
   findHashed(hash: number, text: string, from: number, to: number): number {
     const slots = this.#slots
     const mask = this.#mask
@@ -40,7 +41,10 @@ export class SegmentTable {
     }
   }
 
-  /** The number of the segment `text[from .. to)`, new or known, with one more user. */
+  /**
+   * Returns the id of the segment `text[from .. to)`, adding the segment if it is new, and
+   * increments its reference count.
+   */
   acquire(text: string, from: number, to: number): number {
     const hash = this.#hash(text, from, to)
     const known = this.findHashed(hash, text, from, to)
@@ -59,7 +63,10 @@ export class SegmentTable {
     return id
   }
 
-  /** Removes one user; after the last one, the number is free for another text. */
+  /**
+   * Decrements the reference count of a segment. At zero, the segment is removed and its id can be
+   * reused.
+   */
   release(id: number): void {
     const left = (this.#users[id] as number) - 1
     this.#users[id] = left
@@ -71,8 +78,8 @@ export class SegmentTable {
     for (let slot = (hole + 1) & mask; slots[slot] !== 0; slot = (slot + 1) & mask) {
       const moved = slots[slot] as number
       const from = home(this.#hashes[moved] as number) & mask
-      // It may move into the hole unless its home lies cyclically after the hole: it could then not
-      // be found.
+      // An entry may move into the hole unless its home slot lies cyclically after the hole. In
+      // that case a look-up would no longer find it.
       if (((slot - from) & mask) >= ((slot - hole) & mask)) {
         slots[hole] = moved
         hole = slot
@@ -85,12 +92,12 @@ export class SegmentTable {
     this.#free.push(id)
   }
 
-  /** Segments in use. */
+  /** The number of segments in use. */
   get size(): number {
     return this.#size
   }
 
-  /** Bytes held, an estimate. */
+  /** The estimated memory use, in bytes. */
   get bytes(): number {
     return this.#slots.byteLength + this.#size * 48 + this.#characters
   }
@@ -101,7 +108,7 @@ export class SegmentTable {
     return hash
   }
 
-  /** Returns how far from its home the segment came to lie. */
+  /** Inserts a segment and returns its probe distance from its home slot. */
   #insert(id: number): number {
     let slot = home(this.#hashes[id] as number) & this.#mask
     let distance = 0
@@ -117,7 +124,7 @@ export class SegmentTable {
       if ((this.#users[id] as number) > 0) this.#insert(id)
   }
 
-  /** Rehashes everything with a start value that depends on the crowded segments. */
+  /** Rehashes all segments with a new initial value, which is derived from the colliding hash. */
   #restart(hash: number): void {
     this.hashStart = Math.imul(this.hashStart ^ hash, 0x9e3779b1) ^ this.#size
     this.#slots.fill(0)
@@ -130,7 +137,10 @@ export class SegmentTable {
   }
 }
 
-/** Half-full tables with honest hashes have no probe sequence nearly this long. */
+/**
+ * The probe distance that triggers a rehash. A half-full table never comes close to it unless the
+ * keys were crafted to collide.
+ */
 const CROWDED = 128
 
 /** Continues a hash with one more UTF-16 code unit. */

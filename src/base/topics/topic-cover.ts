@@ -1,17 +1,19 @@
 /**
- * Whether patterns of topics cover another pattern: whether every topic that it matches is matched
- * by one of them.
+ * Decides whether a list of topic patterns covers another pattern, meaning that every topic that
+ * the pattern matches is also matched by a pattern in the list.
  */
 
 /**
- * Steps after which the answer is "no": about a millisecond. Only patterns made for it come near.
+ * The number of steps, about a millisecond of work, after which the search gives up and answers
+ * "not covered". Only deliberately crafted patterns come close.
  */
 const STEPS_MAX = 500
 
 /**
- * Both sides are read as automata over the segments of a topic, as the trie matches them: `*` is
- * one segment, `#` any number. Of all segments that no pattern names, one stands for the others.
- * The pattern is covered if no topic leads it to its end and all the others elsewhere.
+ * Returns whether `allowed` covers `pattern`. Both sides are treated as automata over the segments
+ * of a topic, with the same rules as the trie: `*` matches one segment and `#` matches any number.
+ * A single placeholder represents all segments that no pattern names. The pattern is covered if
+ * there is no topic that it accepts and all the allowed patterns reject.
  */
 export function coversPattern(allowed: readonly string[], pattern: string): boolean {
   const covers = allowed.map(segmentsOf)
@@ -39,7 +41,7 @@ export function coversPattern(allowed: readonly string[], pattern: string): bool
   return true
 }
 
-/** How far a topic has come in one of the patterns. */
+/** An automaton state: position `at` within the allowed pattern that has index `of`. */
 interface Place {
   readonly of: number
   readonly at: number
@@ -49,7 +51,10 @@ function segmentsOf(pattern: string): readonly string[] {
   return pattern === '' ? [] : pattern.split('.')
 }
 
-/** @param literal undefined: a segment that no pattern names */
+/**
+ * Returns the states that follow `place` after one more segment.
+ * @param literal The segment, or undefined for a segment that no pattern names.
+ */
 function after(
   place: Place,
   literal: string | undefined,
@@ -62,7 +67,10 @@ function after(
     : []
 }
 
-/** All places that are reached without a further segment, each once and in order. */
+/**
+ * Returns all states that can be reached without consuming another segment (the epsilon closure),
+ * sorted and without duplicates.
+ */
 function settled(
   places: readonly Place[],
   covers: readonly (readonly string[])[],

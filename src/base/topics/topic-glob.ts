@@ -1,16 +1,17 @@
 /**
- * Matches one pattern with wildcards against one topic: for queue subscriptions, queue-name
- * patterns, cache namespaces and routing policies. For many patterns at once, and for pub/sub, use
- * {@link TopicTrie}.
+ * Matches one wildcard pattern against one topic. It is used for queue subscriptions, queue-name
+ * patterns, cache namespaces and routing policies. To match many patterns at once, and for pub/sub,
+ * use {@link TopicTrie}.
  *
- * Segments are separated by `.`; `*` is exactly one segment, `#` any number of them, zero included.
- * Two differences to the trie: an empty pattern never matches, and when neither side has a dot,
- * both `*` and `#` stand for any run of characters, so that `ord*` matches `orders`.
+ * Segments are separated by `.`. A `*` matches exactly one segment, and a `#` matches zero or more.
+ * There are two differences from the trie. An empty pattern never matches. And if neither the
+ * pattern nor the topic contains a dot, both `*` and `#` match any sequence of characters, so that
+ * `ord*` matches `orders`.
  */
 
 /**
- * Whether `pattern` matches `topic`. Time O(pattern * topic) in the worst case, linear in practice;
- * allocates two arrays.
+ * Returns whether `pattern` matches `topic`. It takes O(pattern * topic) time in the worst case and
+ * linear time in practice, and allocates two arrays.
  */
 export function matchesTopicGlob(pattern: string, topic: string): boolean {
   if (pattern === '') return false
@@ -26,7 +27,7 @@ export function matchesTopicGlob(pattern: string, topic: string): boolean {
   )
 }
 
-/** Whether a text matches the pattern, with `*` and `#` for any run of characters. */
+/** Returns whether `text` matches `pattern`, where `*` and `#` match any sequence of characters. */
 export function matchesRuns(pattern: string, text: string): boolean {
   return matchWithRuns(
     pattern.length,
@@ -47,9 +48,10 @@ const sameCharacter =
     pattern[i] === topic[j]
 
 /**
- * Greedy wildcard matching: only the last run ever needs to grow, since an earlier one growing
- * could only repeat what the later one can do. `isRun(i)` says whether pattern element i takes any
- * number of elements, `same(i, j)` whether it takes exactly topic element j.
+ * Greedy wildcard matching. On a mismatch, only the most recent wildcard needs to consume more,
+ * because extending an earlier one could achieve nothing that the later one cannot. `isRun(i)`
+ * returns whether pattern element i matches any number of elements. `same(i, j)` returns whether it
+ * matches topic element j.
  */
 function matchWithRuns(
   patternLength: number,
@@ -86,9 +88,9 @@ export type PatternVerdict =
 const ALLOWED = /^[a-zA-Z0-9._*#-]+$/
 
 /**
- * Checks the syntax of a pattern an operator registers for routing. Publishing and subscribing
- * accept every string and never call it. A pattern without a dot may have wildcards inside its word
- * (see {@link matchesTopicGlob}).
+ * Checks the syntax of a pattern that an operator registers for routing. Publishing and subscribing
+ * accept any string and never call this function. A pattern without a dot may have wildcards inside
+ * the word (see {@link matchesTopicGlob}).
  */
 export function validatePattern(pattern: string): PatternVerdict {
   const message = patternFault(pattern)

@@ -1,53 +1,56 @@
 /**
- * Topic matching: which of very many wildcard patterns match this topic?
+ * Finds which of a very large number of wildcard patterns match a topic.
  *
  *     const trie = new TopicTrie<string>()
  *     trie.add('orders.*.created', 'a')
  *     trie.add('orders.#', 'b')
  *     trie.match('orders.eu.created')   // ['a', 'b'] in any order
  *
- * Topics and patterns are segments separated by `.`; the empty string has no segments, `a.` has
- * two. In a pattern the segment `*` is exactly one segment (an empty one too) and `#` is any
- * number, zero included, in any position. A segment that merely contains these characters is a
- * literal, and in a topic they are always plain text. A value comes at most once per match, however
- * many of its patterns match.
+ * Topics and patterns consist of segments separated by `.`. The empty string has no segments, and
+ * `a.` has two. In a pattern, the segment `*` matches exactly one segment, which may be empty, and
+ * `#` matches zero or more segments in any position. A segment that merely contains these
+ * characters is a literal, and in a topic they are always plain text. A match returns each value at
+ * most once, even if several of its patterns match.
  *
- * The patterns form a trie. Matching walks it as a nondeterministic automaton: the set of nodes
- * reached after each segment, advanced by literal child, `*` child and `#` child. A `#` node loops
- * on itself, so once entered it stays for the rest of the topic; entering is noted per match, and
- * nodes other than `#` have one way in. So no node is visited twice for one segment, whatever the
- * number of `#`: time is at most O(segments * nodes), in practice the few dozen nodes that really
- * match.
+ * The patterns form a trie, which matching runs as a nondeterministic automaton. For each segment
+ * of the topic, the set of current nodes advances to their literal, `*` and `#` children. A `#`
+ * node loops on itself, so once entered it stays active for the rest of the topic. Each match
+ * records which `#` nodes it has entered, and every other node can be reached in only one way. No
+ * node is therefore visited twice for one segment, however many `#` there are. A match takes at
+ * most O(segments * nodes) time, and in practice visits only the few dozen nodes that really match.
  *
- * Layout: nodes, edges and pattern lists are integers in flat arrays, and values and segments are
- * interned. This is what makes a subscription cost little more than its node (32 bytes), and a step
- * of the walk one or two reads of adjacent memory.
+ * Nodes, edges and pattern lists are stored as integers in flat arrays, and values and segments are
+ * interned. As a result, a subscription costs little more than its node (32 bytes), and a step of
+ * the walk costs one or two reads of adjacent memory.
  */
 import { EdgeTable } from './edge-table.ts'
 import { hashStep, SegmentTable } from './segment-table.ts'
 
 export interface TopicTrieOptions {
-  /** How many topics' results are cached until the next change of the patterns; default 0, none. */
+  /**
+   * The maximum number of topics whose match results are cached. Any change to the patterns clears
+   * the cache. The default is 0, which disables it.
+   */
   readonly cachedTopicsMax?: number
 }
 
-/** Field names as they appear in node statistics on the wire. */
+/** Statistics of a trie. The fields are named as in the node statistics on the wire. */
 export interface TopicTrieStats {
   readonly cache_hits: number
   readonly cache_misses: number
-  /** 0 before the first match with a cache. */
+  /** The fraction of matches served from the cache. It is 0 until the cache is first used. */
   readonly cache_hit_ratio: number
-  /** Topics whose result is cached now. */
+  /** The number of topics whose result is currently cached. */
   readonly cached_patterns: number
-  /** The root counts as one. */
+  /** The number of nodes, including the root. */
   readonly total_nodes: number
-  /** Distinct patterns with at least one value. */
+  /** The number of distinct patterns that have at least one value. */
   readonly total_patterns: number
-  /** Mean number of segments over those patterns. */
+  /** The mean number of segments in those patterns. */
   readonly average_pattern_depth: number
   /**
-   * Bytes of the arrays in use plus estimates for maps and texts; the values themselves are the
-   * caller's.
+   * The size of the arrays in use, plus estimates for maps and strings. It excludes the values,
+   * which belong to the caller.
    */
   readonly memory_usage_estimate_bytes: number
 }
@@ -56,25 +59,32 @@ const DOT = 46
 const STAR = 42
 const HASH = 35
 
-// A node is eight integers in one array, at node * 8.
+// Each node occupies eight integers in one array, starting at index node * 8.
 const NODE_SHIFT = 3
-/** Child by `*`; 0 = none (the root is no child). */
+/**
+ * The field that holds the `*` child, or 0 if there is none. Node 0 is the root, which is never a
+ * child.
+ */
 const STAR_CHILD = 0
-/** Child by `#`; 0 = none. */
+/** The field that holds the `#` child, or 0 if there is none. */
 const HASH_CHILD = 1
 /**
- * The content of the pattern that ends here: 0 nothing, n > 0 the value numbered n, n < 0 the list
- * numbered -n.
+ * The field that holds the values of the pattern ending at this node. 0 means none, n > 0 is the id
+ * of a single value, and n < 0 refers to the value list with index -n.
  */
 const VALUES = 2
 /**
- * How many literal children are in the edge table: all but the one that is kept in the node itself.
+ * The field that counts the node's literal children in the edge table. It excludes the one literal
+ * child that is stored in the node itself.
  */
 const EDGES = 3
-/** Segment of the literal child kept in the node; 0 = none (there may be edges all the same). */
+/**
+ * The field that holds the segment id of the literal child stored in the node, or 0 if there is
+ * none. Even then, the node may have children in the edge table.
+ */
 const SEGMENT = 4
 const LITERAL_CHILD = 5
-/** For a `#` node: the number of the latest match that entered it. */
+/** The field in which a `#` node holds the number of the most recent match that entered it. */
 const ENTERED = 6
 
 const ROOT = 0
@@ -83,24 +93,24 @@ const CACHE_EVICTION = 1000
 /** A list of values longer than this has an index of positions, so that its changes stay O(1). */
 const INDEXED_LENGTH = 16
 
-/** The values of one pattern that has several. */
+/** The values of a pattern that has more than one value. */
 interface ValueList<V> {
   readonly ids: number[]
-  /** The values by the same positions, so that a match reads them in a row. */
+  /** The values in the same order as `ids`, so that a match can read them sequentially. */
   readonly values: V[]
   positions: Map<number, number> | undefined
 }
 
 export class TopicTrie<V> {
   #nodes = new Int32Array(16 << NODE_SHIFT)
-  /** Number of nodes ever used, and a stack of those that are free again. */
+  /** The number of nodes ever allocated, and a stack of freed nodes that can be reused. */
   #nodeEnd = 1
   readonly #freeNodes: number[] = []
   readonly #edges = new EdgeTable()
   readonly #segments = new SegmentTable()
 
-  // Values are numbered from 1. Each counts the patterns it is in; only a value in several can come
-  // up twice in a match.
+  // Values have ids starting at 1. The trie counts the patterns of each value, because only a value
+  // with several patterns can be found twice in one match.
   readonly #valueIds = new Map<V, number>()
   readonly #values: (V | undefined)[] = [undefined]
   readonly #patternsOfValue: number[] = [0]
@@ -114,14 +124,16 @@ export class TopicTrie<V> {
   #patterns = 0
   #patternSegments = 0
 
-  /** Number of the latest match: what ENTERED and #seenValue are compared with. */
+  /**
+   * The number of the most recent match. The marks in ENTERED and #seenValue are compared with it.
+   */
   #matchNumber = 0
   #current: number[] = []
   #following: number[] = []
   /** The `#` nodes entered in this match that have children. */
   #sticky: number[] = []
   #stickyCount = 0
-  /** The contents of the matching patterns, in the encoding of VALUES. */
+  /** The values of the matching patterns, encoded as in the VALUES field. */
   #hits: number[] = []
   #hitCount = 0
   #found: V[] = []
@@ -137,8 +149,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * All values with a pattern that matches `topic`, each once, in no particular order. The caller
-   * may keep and change the array.
+   * Returns all values that have a pattern matching `topic`, without duplicates and in no
+   * particular order. The caller may keep and modify the array.
    */
   match(topic: string): V[] {
     if (this.#cachedTopicsMax > 0) return this.#matchCached(topic)
@@ -147,8 +159,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * Calls `visit` with each of the values `match` would return, without building an array. `visit`
-   * may match and change the trie; what it changes does not affect the calls still to come.
+   * Calls `visit` with each value that `match` would return, without building an array. `visit` may
+   * run other matches and modify the trie. Its modifications do not affect the remaining calls.
    */
   matchInto(topic: string, visit: (value: V) => void): void {
     this.#walk(topic)
@@ -158,11 +170,12 @@ export class TopicTrie<V> {
     const spare: V[] = []
     this.#found = spare
     for (let i = 0; i < count; i++) visit(found[i] as V)
-    // Not if a value was removed meanwhile: the old buffer would keep it alive.
+    // Restore the old buffer, unless a value was removed in the meantime. The old buffer would keep
+    // that value alive.
     if (this.#found === spare) this.#found = found
   }
 
-  /** Adds `value` under `pattern`; false when it is there already. */
+  /** Adds `value` under `pattern`. Returns false if it is already there. */
   add(pattern: string, value: V): boolean {
     let node = ROOT
     let depth = 0
@@ -192,7 +205,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * Removes `value` from `pattern`, and frees what nothing else uses; false when it was not there.
+   * Removes `value` from `pattern` and frees the nodes and segments that are no longer used.
+   * Returns false if the value was not there.
    */
   remove(pattern: string, value: V): boolean {
     const id = this.#valueIds.get(value)
@@ -239,7 +253,7 @@ export class TopicTrie<V> {
   }
 
   #forgetResults(): void {
-    // Clearing an empty Map allocates a new table nevertheless.
+    // Check the size first, because clearing a Map allocates a new table even if it is empty.
     if (this.#cache.size > 0) this.#cache.clear()
   }
 
@@ -298,8 +312,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * Leads the first `count` nodes of #current, and all `#` nodes entered so far, over a segment.
-   * Returns how many are in #current then.
+   * Advances the first `count` nodes of #current, and all `#` nodes entered so far, by one segment.
+   * Returns the new number of nodes in #current.
    */
   #advance(segment: number, count: number): number {
     const nodes = this.#nodes
@@ -328,7 +342,10 @@ export class TopicTrie<V> {
     return reached
   }
 
-  /** Follows `#` into `node`, unless this match has been there: it never leaves such a node. */
+  /**
+   * Enters the `#` node `node`, unless this match has already entered it. Such a node stays active
+   * for the rest of the match.
+   */
   #enterHash(node: number): void {
     const nodes = this.#nodes
     for (let hash = node; hash !== 0; ) {
@@ -343,7 +360,7 @@ export class TopicTrie<V> {
     }
   }
 
-  /** Converts the matched pattern contents into values, each once. */
+  /** Converts the hits into a list of values without duplicates. */
   #resolve(): void {
     const hits = this.#hits
     const hitCount = this.#hitCount
@@ -373,7 +390,10 @@ export class TopicTrie<V> {
     return true
   }
 
-  /** Marks from a billion matches ago must not equal current ones. */
+  /**
+   * Clears all marks when the match number wraps around, so that marks from a billion matches ago
+   * are not taken for current ones.
+   */
   #restartMatchNumbers(): void {
     this.#matchNumber = 0
     this.#seenValue.fill(0)
@@ -381,8 +401,8 @@ export class TopicTrie<V> {
   }
 
   /**
-   * The child of `node` by a literal segment (`step` > 0), `*` (-STAR) or `#` (-HASH); 0 when there
-   * is none.
+   * Returns the child of `node` for a literal segment (`step` > 0), for `*` (-STAR) or for `#`
+   * (-HASH). Returns 0 if there is none.
    */
   #child(node: number, step: number): number {
     const at = node << NODE_SHIFT
@@ -421,8 +441,8 @@ export class TopicTrie<V> {
     const free = this.#freeNodes.pop()
     if (free !== undefined) return free
     if (this.#nodeEnd << NODE_SHIFT === this.#nodes.length) {
-      // Grows by half rather than double: on average a quarter of the array is unused instead of a
-      // third.
+      // The array grows by half instead of doubling, so that on average a quarter of it is unused
+      // instead of a third.
       const wider = new Int32Array((this.#nodeEnd + (this.#nodeEnd >> 1)) << NODE_SHIFT)
       wider.set(this.#nodes)
       this.#nodes = wider
@@ -542,7 +562,7 @@ function segmentEnd(text: string, start: number): number {
   return end < 0 ? text.length : end
 }
 
-/** STAR or HASH when that is the whole segment, else 0. */
+/** Returns STAR or HASH if the segment consists of only that character, and 0 otherwise. */
 function wildcardAt(pattern: string, start: number, end: number): number {
   if (end - start !== 1) return 0
   const code = pattern.charCodeAt(start)
@@ -560,7 +580,9 @@ function insertValue<V>(list: ValueList<V>, id: number, value: V): boolean {
   return true
 }
 
-/** The order does not matter, so the last one takes the place of the removed one. */
+/**
+ * Removes a value from a list. The order does not matter, so the last value is moved into the gap.
+ */
 function deleteValue<V>(list: ValueList<V>, id: number): boolean {
   const { ids, values, positions } = list
   const at = positions === undefined ? ids.indexOf(id) : (positions.get(id) ?? -1)

@@ -1,11 +1,12 @@
 /**
- * How often a node repeats its announcements. Pure formulas: in a larger fabric, nodes repeat them
- * earlier and more spread out; while gossip has a backlog, less often.
+ * Pure formulas for how often a node repeats its announcements. In a larger fabric, entries are
+ * refreshed at a younger age and the checks are further apart. While gossip has a backlog,
+ * announcements are repeated less often.
  */
 
 /**
- * Seconds until an announcement is repeated.
- * @param hint estimated number of nodes in the fabric
+ * Returns the age, in seconds, at which an announcement is repeated.
+ * @param hint The estimated number of nodes in the fabric.
  */
 export function refreshAgeSeconds(ttlSeconds: number, hint: number): number {
   const ttl = Math.max(1, ttlSeconds)
@@ -19,21 +20,26 @@ export interface Pace {
   readonly gossipIntervalSeconds: number
   /** Estimated number of nodes in the fabric. */
   readonly hint: number
-  /** Catalog messages that wait to be gossiped. */
+  /** The number of catalog messages waiting to be gossiped. */
   readonly queued: number
 }
 
-/** Seconds between two checks of functions and services. */
+/** Returns the interval, in seconds, between two checks of this node's functions and services. */
 export function catalogIntervalSeconds(pace: Pace): number {
   return intervalSeconds(pace, 0.5, pace.hint / 2)
 }
 
-/** Seconds between two announcements of the own node. */
+/** Returns the interval, in seconds, between two announcements of this node's descriptor. */
 export function nodeIntervalSeconds(pace: Pace): number {
   return intervalSeconds(pace, 0.25, 0)
 }
 
-/** @param gossipIntervals at least so many of them */
+/**
+ * Returns an interval that grows with the fabric and the gossip backlog, capped at a fraction of
+ * the TTL.
+ * @param gossipIntervals The minimum length before the cap is applied, as a number of gossip
+ *   intervals.
+ */
 function intervalSeconds(
   { gossipIntervalSeconds, hint, queued, ttlSeconds }: Pace,
   ttlPart: number,
@@ -45,8 +51,9 @@ function intervalSeconds(
 }
 
 /**
- * Factor on intervals while messages wait.
- * @param queuedPerNode waiting catalog messages for each node of the fabric
+ * Returns the factor by which intervals are lengthened while gossip has a backlog.
+ * @param queuedPerNode The number of waiting catalog messages divided by the number of nodes in the
+ *   fabric.
  */
 function backPressure(queuedPerNode: number, hint: number): number {
   if (hint < 30) return queuedPerNode >= 20 ? 1.5 : 1
@@ -57,8 +64,8 @@ function backPressure(queuedPerNode: number, hint: number): number {
 }
 
 /**
- * Share of an interval that is added to it, 0 to 0.099. It is always the same for a node, so nodes
- * that started together drift apart.
+ * Returns the fraction, from 0 to 0.099, by which a node lengthens its intervals. The value is
+ * constant for each node, so nodes that started together drift apart.
  */
 export function jitterFraction(nodeId: string): number {
   let sum = 0

@@ -1,10 +1,11 @@
 /**
- * Announces what this node offers, whenever that changes and again before it expires.
+ * Announces what this node offers, both when that changes and again before the entries expire.
  *
- * Other parts own the data (function registry, exchange, queues): they provide functions to read
- * it, and report when it may have changed. All changes of one turn become one delta. Nodes that
- * know this one by its versioned record only need a sign of life now and then; those that use time
- * stamps get everything again, with new ones.
+ * Other components own the data (the function registry, the exchange, the queues). They provide
+ * functions to read it, and report when it may have changed. All changes made in one turn of the
+ * event loop become one delta. Peers that track this node by its versioned record only need a
+ * periodic heartbeat. Peers that rely on timestamps are sent every entry again with a new
+ * timestamp.
  */
 import { afterAbout, type Cancel, type Env } from '../../base/index.ts'
 import {
@@ -38,8 +39,8 @@ import {
 } from './kinds.ts'
 
 /**
- * An entry before it is announced: the announcer adds owner and time. The catalog's TTL holds
- * unless the entry has its own.
+ * An entry that has not been announced yet. The announcer adds the owner and the timestamp. The
+ * catalog's TTL applies unless the entry sets its own.
  */
 export type Offer<E extends CatalogEntry> = Omit<
   E,
@@ -48,18 +49,21 @@ export type Offer<E extends CatalogEntry> = Omit<
   readonly ttl_seconds?: number
 }
 
-/** What this node offers now, read for each announcement. */
+/** Accessors for what this node currently offers. They are called for each announcement. */
 export interface Offers {
   functions(): readonly Offer<FunctionEntry>[]
   node(): Offer<NodeEntry>
   topics(): readonly Offer<TopicEntry>[]
   queues(): readonly Offer<QueueEntry>[]
   services(): readonly Offer<ServiceEntry>[]
-  /** With cache federation. */
+  /** Returns this node's cache role. Present only when cache federation is enabled. */
   cacheRole?(): Offer<CacheRoleEntry> | undefined
-  /** With a cache. */
+  /** Returns this node's cache profile. Present only when the node has a cache. */
   cacheProfile?(): Offer<CacheProfileEntry> | undefined
-  /** Whether this node has more of a kind than it offers now; absent: no. */
+  /**
+   * Returns true if this node is withholding entries of this kind, as it does while draining. If
+   * the method is absent, nothing is withheld.
+   */
   holdsBack?(kind: CatalogKind): boolean
 }
 
@@ -67,7 +71,7 @@ export interface AnnouncerDeps {
   readonly env: Env
   readonly catalog: Pick<Catalog, 'local'>
   readonly offers: Offers
-  /** Sends a change to the nodes that use time stamps. */
+  /** Sends a change to the nodes that rely on timestamps. */
   publish(delta: CatalogDelta): void
   /** Estimated number of nodes in the fabric, this one included. */
   targetHint(): number
@@ -83,12 +87,15 @@ export interface AnnouncerOptions {
 }
 
 const SHORT_LIVED = 'short-lived services'
-/** A life of less than a second is no reason for a storm. */
+/**
+ * The shortest renewal interval. It keeps a service with a TTL below one second from causing a
+ * storm of announcements.
+ */
 const RENEWAL_MS_MIN = 333
 
 /**
- * The kinds that the catalog loop refreshes. Topics, the node and the cache's profile have
- * intervals of their own.
+ * The kinds that the catalog loop refreshes. Topics, the node descriptor and the cache profile have
+ * their own intervals.
  */
 const REFRESHED: readonly CatalogKind[] = ['functions', 'services', 'queues', 'caches']
 
@@ -103,7 +110,9 @@ export class Announcer {
   /** Kinds to check at the end of the turn. */
   readonly #touched = new Set<CatalogKind>()
   #cancelFlush: Cancel | undefined
-  /** Monotonic milliseconds at which all entries of a kind were last announced. */
+  /**
+   * For each kind, the monotonic time in milliseconds at which all its entries were last announced.
+   */
   readonly #announcedAtMs = new Map<CatalogKind, number>()
   #report: () => SelfReport | undefined = () => undefined
   #conflicts = new Set<string>()
@@ -130,7 +139,8 @@ export class Announcer {
     const { env, offers } = this.#deps
     const { ttlSeconds } = this.#options
     for (const kind of CATALOG_KINDS) this.#announcedAtMs.set(kind, env.clock.monotonic())
-    // A lease survives the loss of three beats in a row.
+    // With a heartbeat every quarter of the TTL, a lease survives the loss of three heartbeats in a
+    // row.
     const quarterTtl = (): number => Math.max(1, ttlSeconds / 4)
     this.#repeat(
       'catalog',
@@ -152,7 +162,7 @@ export class Announcer {
       this.#repeat('cache_profiles', quarterTtl, () => this.#lookAgain('cache_profiles'))
   }
 
-  /** Stops announcing without a goodbye. */
+  /** Stops announcing without withdrawing this node's entries. */
   stop(): void {
     this.#isRunning = false
     for (const cancel of this.#timers.values()) cancel()
@@ -170,8 +180,8 @@ export class Announcer {
   }
 
   /**
-   * Reports that the entries of a kind may have changed; they are checked before the turn ends. Has
-   * no effect before the start.
+   * Reports that the entries of a kind may have changed. They are checked at the end of the current
+   * turn. Has no effect before `start`.
    */
   changed(kind: CatalogKind): void {
     if (!this.#isRunning) return
@@ -180,8 +190,8 @@ export class Announcer {
   }
 
   /**
-   * Reports a new or changed entry. It is announced before the turn ends, and the cost does not
-   * depend on the other entries.
+   * Reports a new or changed entry, which is announced at the end of the current turn. The cost
+   * does not depend on the number of other entries.
    */
   offer<K extends CatalogKind>(kind: K, item: Offer<EntryOfKind[K]>): void {
     if (!this.#isRunning) return
@@ -193,7 +203,7 @@ export class Announcer {
       this.#local.set(kind, this.#own(kind, item))
     } catch (error) {
       if (!(error instanceof FunctionConflictError)) throw error
-      // The check of all functions records their conflicts.
+      // Schedule a check of all functions, which records their conflicts.
       this.#touched.add(kind)
     }
     this.#flushSoon()
@@ -207,14 +217,14 @@ export class Announcer {
     this.#flushSoon()
   }
 
-  /** From now on each beat takes along what this node reports of itself. */
+  /** Sets the source of this node's self-report, which is attached to every later heartbeat. */
   reportWith(source: () => SelfReport | undefined): void {
     this.#report = source
   }
 
   /**
-   * Gives a sign of life, also before its time when the report has changed. Has no effect before
-   * the start.
+   * Issues a heartbeat. It is also called ahead of schedule when the self-report has changed. Has
+   * no effect before `start`.
    */
   beat(): void {
     if (!this.#isRunning) return
@@ -223,8 +233,8 @@ export class Announcer {
   }
 
   /**
-   * Announces everything again, as if it were new to others.
-   * @returns the number of entries. Has no effect before the start.
+   * Announces every entry again, as if other nodes had never seen it. Has no effect before `start`.
+   * @returns The number of entries announced.
    */
   announceAgain(): number {
     if (!this.#isRunning) return 0
@@ -233,7 +243,7 @@ export class Announcer {
     return this.#refresh(CATALOG_KINDS)
   }
 
-  /** Checks the reported changes now, not at the end of the turn. */
+  /** Checks the reported changes immediately instead of at the end of the turn. */
   flush(): void {
     if (this.#cancelFlush === undefined) return
     this.#cancelFlush()
@@ -248,14 +258,14 @@ export class Announcer {
       running: this.#isRunning,
       ...this.#counters,
       /**
-       * Local functions that can not be announced, because the fabric maps their name or id
-       * differently.
+       * The number of local functions that cannot be announced because their name or id belongs to
+       * another function in the fabric.
        */
       functions_in_conflict: this.#conflicts.size,
     }
   }
 
-  /** An interval that is computed anew each time. */
+  /** Calls `run` repeatedly, recomputing the interval before each wait. */
   #repeat(name: string, intervalSeconds: () => number, run: () => void): void {
     const arm = (): void => {
       const ms = intervalSeconds() * this.#jitter * 1000
@@ -285,8 +295,8 @@ export class Announcer {
   }
 
   /**
-   * Updates the own record and announces what changed, if anything, together with this node's
-   * descriptor.
+   * Updates this node's record and announces the changes, if there are any, together with this
+   * node's descriptor.
    */
   #announceChanges(kinds: readonly CatalogKind[]): boolean {
     for (const kind of kinds) this.#review(kind)
@@ -299,7 +309,7 @@ export class Announcer {
     return true
   }
 
-  /** Compares all entries of a kind with the announced ones. */
+  /** Compares the entries of a kind that are currently offered with those that were announced. */
   #review<K extends CatalogKind>(kind: K): void {
     const offered = this.#offered(kind) as readonly Offer<EntryOfKind[K]>[]
     const entries = offered.map((item) => this.#own(kind, item))
@@ -329,8 +339,9 @@ export class Announcer {
   }
 
   /**
-   * A function whose name belongs to another node stays local until the name is free; each check of
-   * the functions tries again.
+   * Records the current conflicts and logs the new ones. A function whose name is taken by another
+   * node stays local until the name is free. Every check of the functions tries to announce it
+   * again.
    */
   #noteConflicts(found: readonly FunctionConflictError[]): void {
     const before = this.#conflicts
@@ -340,7 +351,7 @@ export class Announcer {
       if (!before.has(message)) log.warn(`a local function is not announced: ${message}`)
   }
 
-  // Refreshing, for nodes that use time stamps
+  // Refreshing entries for nodes that rely on timestamps
 
   #refreshOffers(): void {
     this.#announceChanges(REFRESHED)
@@ -349,14 +360,14 @@ export class Announcer {
     this.#refresh(REFRESHED.filter((kind) => nowMs - (this.#announcedAtMs.get(kind) ?? 0) >= dueMs))
   }
 
-  /** Checks for changes that were not reported, and refreshes if there are none. */
+  /** Checks a kind for unreported changes, and refreshes its entries if there are none. */
   #lookAgain(kind: CatalogKind): void {
     if (!this.#announceChanges([kind])) this.#refresh([kind])
   }
 
   /**
-   * Announces all entries of these kinds again, with new time stamps.
-   * @returns their number
+   * Announces all entries of these kinds again with new timestamps.
+   * @returns The number of entries refreshed.
    */
   #refresh(kinds: readonly CatalogKind[]): number {
     const { env } = this.#deps
@@ -381,8 +392,8 @@ export class Announcer {
   }
 
   /**
-   * Services may have a shorter life than the catalog's: nodes that go by time stamps would forget
-   * them between two announcements.
+   * Schedules extra refreshes for services whose TTL is shorter than the catalog's. Without them,
+   * nodes that rely on timestamps would expire those services between two regular announcements.
    */
   #renewServices(): void {
     const { ttlSeconds } = this.#options
@@ -401,8 +412,8 @@ export class Announcer {
   }
 
   /**
-   * The announced entries of a kind, with the present time. The record keeps its entries: for nodes
-   * that follow it, nothing has changed.
+   * Returns copies of the announced entries of a kind, stamped with the current time. The versioned
+   * record is left untouched, so nodes that track it see no change.
    */
   #stamped<K extends CatalogKind>(kind: K): EntryOfKind[K][] {
     const advertised_at = this.#deps.env.clock.wall()

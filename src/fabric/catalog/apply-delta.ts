@@ -1,9 +1,9 @@
 /**
- * Applies changes that come by gossip: removals, and entries with time stamps, of which the latest
- * counts.
+ * Applies the deltas that arrive by gossip. A delta contains removals and timestamped entries, and
+ * the latest timestamp wins.
  *
- * Any node may send them. But if a node versions its own record, only its own deltas about it are
- * believed.
+ * Any node may send a delta about any other node. However, if a node publishes a versioned record,
+ * deltas about that node are accepted only from the node itself.
  */
 import type { CatalogDelta, FunctionEntry } from '../../wire/index.ts'
 import type { Applied, CatalogRefusal, ChangeSource } from './changes.ts'
@@ -21,9 +21,9 @@ import {
 import { OwnerRecord, versionOfChange } from './owner-record.ts'
 
 /**
- * Removals first, then additions.
- * @param now Unix seconds at which expiry is judged
- * @throws FunctionConflictError for a local function whose name or id is taken
+ * Applies the removals of a delta, then its additions.
+ * @param now The time at which expiry is evaluated, in Unix seconds.
+ * @throws {FunctionConflictError} If the name or id of a local function is already taken.
  */
 export function applyDelta(
   store: EntryStore,
@@ -54,9 +54,15 @@ class DeltaApplication {
   readonly #delta: CatalogDelta
   readonly #batch: Batch
   readonly #ownBefore: number
-  /** Changes of the own record: each gets a version of its own. */
+  /**
+   * The number of changes made to this node's own record so far. It determines the version of the
+   * next change.
+   */
   #ownChanges = 0
-  /** Keys removed from records without versions. An older announcement must not bring them back. */
+  /**
+   * The keys removed from unversioned records. They are remembered so that an older announcement
+   * cannot bring the entries back.
+   */
   readonly #removed: [OwnerRecord, string][] = []
 
   constructor(store: EntryStore, delta: CatalogDelta, batch: Batch) {
@@ -70,8 +76,8 @@ class DeltaApplication {
   remove(kind: CatalogKind, key: CatalogKey): void {
     const store = this.#store
     const batch = this.#batch
-    // The key of a subscription does not name its owner; the stored subscription with this key
-    // does.
+    // A subscription's key does not name its owner, so the owner is read from the stored
+    // subscription.
     const owned = typeof key === 'string' ? store.index.topic(key) : key
     if (owned === undefined) {
       batch.draft.remove(kind, key)
@@ -116,7 +122,8 @@ class DeltaApplication {
     const at = known?.find(kind, entry) ?? -1
     const outdated = known && whyOutdated(known, at, kind, entry)
     if (outdated !== undefined) {
-      // Neighbours may lack what is known here.
+      // Keep the entry in the resulting delta: this node already has it, but its neighbours may
+      // not.
       if (outdated === 'known') batch.draft.add(kind, entry)
       store.refuse(batch, outdated, kind, entry)
       return
@@ -147,7 +154,10 @@ class DeltaApplication {
     return versionOfChange(this.#ownBefore, change)
   }
 
-  /** Why an entry is refused whatever is stored of its owner. */
+  /**
+   * Returns the reason to refuse an entry, if any, before it is compared with the owner's stored
+   * entries.
+   */
   #whyRefused(kind: CatalogKind, entry: CatalogEntry): CatalogRefusal | undefined {
     const store = this.#store
     const { node_id: nodeId } = entry
@@ -157,7 +167,10 @@ class DeltaApplication {
     return store.isOutdated(entry, this.#batch.now) ? 'expired' : undefined
   }
 
-  /** Why a delta may not change the entries of a node. */
+  /**
+   * Returns the reason why this delta may not change the given node's entries, or undefined if it
+   * may.
+   */
   #whyIgnored(nodeId: string): CatalogRefusal | undefined {
     const store = this.#store
     const { source } = this.#batch
@@ -179,7 +192,10 @@ class DeltaApplication {
   }
 }
 
-/** Why an entry does not replace what is stored of a record without versions. */
+/**
+ * Returns the reason why an entry is too old to be stored in an unversioned record, or undefined if
+ * it is new enough.
+ */
 function whyOutdated(
   record: OwnerRecord,
   at: number,

@@ -1,4 +1,4 @@
-/** The catalog's interface: its queries, its changes and its reports. catalog.ts implements it. */
+/** The catalog's interface: its queries, updates and reports. It is implemented in catalog.ts. */
 import type { Env, VersionConstraint } from '../../base/index.ts'
 import type {
   CacheProfileEntry,
@@ -31,9 +31,9 @@ export interface CatalogChange {
   readonly delta: CatalogDelta
   readonly counts: CatalogCounts
   readonly source: ChangeSource
-  /** Unix seconds at which the change is judged. */
+  /** The time at which the change is evaluated, in Unix seconds. */
   readonly now: number
-  /** Whether a query could see a difference: false when the change only renews lifetimes. */
+  /** True if the change can affect the result of a query. False if it only renews lifetimes. */
   readonly isNoticeable: boolean
 }
 
@@ -41,7 +41,7 @@ export interface FunctionQuery {
   readonly name?: string | undefined
   readonly functionId?: string | undefined
   readonly constraint?: VersionConstraint | null | undefined
-  /** All of them must be offered. */
+  /** The resources that a function must offer. All of them are required. */
   readonly resources?: readonly string[] | undefined
   readonly clusterId?: string | undefined
   readonly nodeId?: string | undefined
@@ -63,17 +63,19 @@ export interface ServiceQuery {
   readonly nodeId?: string | undefined
 }
 
-/** What to do with the stamp of a record that another node sent. */
+/**
+ * The result of comparing a record's stamp, received from another node, with what this node holds.
+ */
 export type StampVerdict =
-  /** It names a record, or a version of it, that this node lacks. */
+  /** The stamp names a record, or a version of a record, that this node lacks. */
   | 'content'
-  /** It names a beat that this node has not received. */
+  /** The stamp names a heartbeat that this node has not received. */
   | 'beat'
-  /** It names the state that this node has. */
+  /** The stamp matches the state that this node holds. */
   | 'known'
   /**
-   * It is older than the state that this node has. An owner that is sent the newer stamp raises its
-   * epoch.
+   * The stamp is older than the state that this node holds. If the record's owner is sent a stamp
+   * newer than its own, it raises its epoch.
    */
   | 'stale'
   /** The record has ended, was refused, or is too old to accept. */
@@ -84,7 +86,7 @@ export interface CatalogDeps {
   readonly nodeId: string
   readonly clusterId: string
   readonly instanceId: string
-  /** Default: the own cluster only. */
+  /** Decides which entries are accepted. By default, only entries of this node's cluster are. */
   readonly policy?: CatalogPolicy
   /** Called for every entry, removal or record that was refused. */
   onRefused?(
@@ -95,7 +97,7 @@ export interface CatalogDeps {
 }
 
 export interface CatalogOptions {
-  /** Default {@link CATALOG_TTL_SECONDS}. */
+  /** Defaults to {@link CATALOG_TTL_SECONDS}. */
   readonly ttlSeconds?: number
   readonly entriesMax?: number
   readonly entriesPerOwnerMax?: number
@@ -104,9 +106,12 @@ export interface CatalogOptions {
 
 export interface HeardReport {
   readonly report: SelfReport
-  /** By the monotonic clock of this node: when any node first received it. */
+  /**
+   * When the report was first received by any node, expressed in milliseconds on this node's
+   * monotonic clock.
+   */
   readonly reportedAtMs: number
-  /** Unix milliseconds of the start of the node that reports, by its own clock. */
+  /** The start time of the reporting node, in Unix milliseconds by that node's own clock. */
   readonly epoch: number
 }
 
@@ -124,26 +129,27 @@ export interface LocalOwner {
   readonly epoch: number
   readonly beat: number
   /**
-   * Takes effect with the next commit, and only if the content differs from the announced one.
-   * @throws FunctionConflictError
+   * Adds or updates an entry. The change takes effect at the next commit, and only if the entry
+   * differs from the announced one.
+   * @throws {FunctionConflictError} If the function's name or id is already taken.
    */
   set<K extends CatalogKind>(kind: K, entry: EntryOfKind[K]): void
   remove<K extends CatalogKind>(kind: K, key: KeyOfKind[K]): void
   /**
-   * Makes these the only entries of the kind. Functions whose name or id is taken are left out, and
-   * their conflicts returned.
+   * Replaces all entries of a kind. Functions whose name or id is already taken are skipped, and
+   * their conflicts are returned.
    */
   replace<K extends CatalogKind>(
     kind: K,
     entries: readonly EntryOfKind[K][],
   ): FunctionConflictError[]
-  /** Applies the collected changes as one. */
+  /** Applies the pending changes as a single batch. */
   commit(): Commit
   /** Removes everything. */
   clear(): Commit
   /**
-   * Announces that this node still lives; nothing else changes.
-   * @param report what it reports of itself
+   * Records a heartbeat, which tells other nodes that this node is alive. No entry changes.
+   * @param report This node's self-report, which travels with the heartbeat.
    */
   renew(report?: SelfReport): void
   entries<K extends CatalogKind>(kind: K): EntryOfKind[K][]
@@ -153,39 +159,46 @@ export interface Catalog {
   /** What this node itself offers. */
   readonly local: LocalOwner
   /**
-   * Removals first, then additions. Observers are called even when nothing changed.
-   * @param now Unix seconds at which expiry is judged; for a delta from the network its `sent_at`,
-   *   so that moderate clock skew voids nothing
-   * @throws FunctionConflictError for a local function whose name or id is taken
+   * Applies the removals of a delta, then its additions. Observers are called even if nothing
+   * changed.
+   * @param now The time at which expiry is evaluated, in Unix seconds. For a delta from the
+   *   network, pass its `sent_at`, so that moderate clock skew does not expire its entries.
+   * @throws {FunctionConflictError} If the name or id of a local function is already taken.
    */
   applyDelta(delta: CatalogDelta, now: number, source: ChangeSource): Applied
   applyOwner(update: OwnerUpdate, source: ChangeSource): Applied
-  /** Whether the node is known by a versioned record with a lease. */
+  /**
+   * Returns true if the catalog holds a versioned record of the node and its lease has not expired.
+   */
   isVersioned(nodeId: string): boolean
-  /** The process behind a versioned record. */
+  /** Returns the instance id of the process that owns the node's versioned record. */
   instanceOf(nodeId: string): string | undefined
   /**
-   * Visits the stamps of all versioned records, the own one included once it has content. A stamp
-   * is valid during the visit only.
+   * Visits the stamps of all versioned records, including this node's own record once it has
+   * content. A stamp is valid only during the callback.
    */
   eachStamp(visit: (stamp: OwnerStamp) => void): void
   ownerStamp(nodeId: string): OwnerStamp | undefined
   /**
-   * The changes after `since`, or the whole record; undefined when there are none or the record is
-   * not known.
+   * Returns the changes to a record after `since`, or the whole record. Returns undefined if there
+   * are no changes or the record is unknown.
    */
   ownerState(
     nodeId: string,
     since: { readonly epoch: number; readonly version: number } | undefined,
   ): OwnerUpdate | undefined
-  /** What to do about a stamp that another node sent. */
+  /**
+   * Compares a stamp from another node with the state held here, so that the caller can decide how
+   * to respond.
+   */
   judge(stamp: OwnerStamp, ageMs: number): StampVerdict
   /**
-   * The latest state, here, of the owner of a stamp, ended or not: the answer to a node that holds
-   * another one. An owner that counts as gone here raises its epoch when it gets this stamp.
+   * Returns this node's latest stamp for the same owner, even if the owner's record has ended. It
+   * is the reply to a node that holds a different stamp. If this node considers the owner gone, the
+   * owner raises its epoch when it receives the returned stamp.
    */
   counterStamp(stamp: OwnerStamp): OwnerStamp | undefined
-  /** True when the beat was new and renewed the lease. */
+  /** Records a node's heartbeat. Returns true if the heartbeat was new and renewed the lease. */
   heardBeat(
     nodeId: string,
     epoch: number,
@@ -193,20 +206,27 @@ export interface Catalog {
     ageMs: number,
     report?: SelfReport,
   ): boolean
-  /** What the node reported of itself with its latest beat: passed on with it. */
+  /**
+   * Returns the self-report that came with the node's latest heartbeat. It is forwarded together
+   * with that heartbeat.
+   */
   beatReport(nodeId: string): SelfReport | undefined
   /**
-   * What the node last reported of itself; undefined: it never did. To be read at once, not kept.
+   * Returns the node's most recent self-report, or undefined if it never sent one. The result is a
+   * live object, so read it immediately and do not keep it.
    */
   reportOf(nodeId: string): HeardReport | undefined
-  /** Milliseconds since any node first received the beat. */
+  /** Returns the milliseconds since the node's latest heartbeat was first received by any node. */
   beatAgeMs(nodeId: string): number | undefined
 
   findFunctions(query: FunctionQuery): FunctionEntry[]
-  /** Every live endpoint of a name. */
+  /** Returns every live entry for the function with this name. */
   functionsNamed(name: string): FunctionEntry[]
   functionNames(): Iterable<string>
-  /** The function that already has this name or id; undefined when both are free. */
+  /**
+   * Returns the conflict with a function that already has this name or id, or undefined if there is
+   * none.
+   */
   functionConflict(name: string, functionId: string): FunctionConflict | undefined
   matchTopics(topic: string): TopicEntry[]
   topic(subscriptionId: string): TopicEntry | undefined
@@ -221,43 +241,55 @@ export interface Catalog {
   node(nodeId: string): NodeEntry | undefined
   /** Whether a node has a live function. */
   offersFunctions(nodeId: string): boolean
-  /** Live entries of a node. */
+  /** Returns the live entries of a node. */
   entriesOf(nodeId: string): AnyEntry[]
   list<K extends CatalogKind>(kind: K): EntryOfKind[K][]
-  /** Live entries of all kinds, without copying. */
+  /** Visits the live entries of all kinds without copying them. */
   each(visit: (entry: AnyEntry) => void, isWanted?: (nodeId: string) => boolean): void
   /**
-   * The entry for nodes that use time stamps: with the latest sign of life of its owner as its
-   * time.
+   * Returns the entry as it is sent to nodes that rely on timestamps. Its timestamp is the time of
+   * its owner's latest heartbeat.
    */
   announced<E extends CatalogEntry>(entry: E): E
-  /** Rises with each change that a query could see, except expiry between two prunings. */
+  /**
+   * A counter that increases with every change that can affect a query. An entry that expires does
+   * not increase it until the entry is pruned.
+   */
   readonly generation: number
 
   /**
-   * Removes a node that said goodbye and keeps its older announcements out for one catalog TTL.
-   * @param clusterIds clusters whose descriptor of the node is removed even where none is known
-   *   here
-   * @returns the removals, for the others; undefined for the own node
+   * Removes a node that has announced its departure, and refuses its older announcements for one
+   * catalog TTL (two if the node had a versioned record).
+   * @param clusterIds The clusters for which a removal of the node's descriptor is generated, even
+   *   if this catalog holds no such descriptor.
+   * @returns The removals to send to other nodes, or undefined if `nodeId` is this node.
    */
   departNode(nodeId: string, clusterIds: readonly string[], now: number): CatalogDelta | undefined
-  /** Admits a departed node again, after a new process of it was met. */
+  /** Admits a departed node again. Called after contact with a new process of that node. */
   welcome(nodeId: string): void
   /**
-   * Deletes what has expired. Meant for a timer.
-   * @param now Unix seconds
+   * Deletes expired entries and records. It is meant to be called from a timer.
+   * @param now The current time in Unix seconds.
    */
   prune(now: number): CatalogCounts
   /**
-   * Applies the present policy: an entry that it no longer allows is removed, or hidden where its
-   * record must stay whole.
+   * Applies the current policy to all entries. An entry that is no longer allowed is removed, or
+   * only hidden if it belongs to a versioned record, which must stay complete.
    */
   reviewPolicy(): CatalogCounts
-  /** Live entries, as they are stored or sent to a new neighbour. */
+  /**
+   * Returns the live entries in the form in which they are persisted or sent to a new neighbour.
+   */
   snapshotDocument(now: number): CatalogSnapshot
-  /** Number of entries taken from each table. Entries of this node are left out. */
+  /**
+   * Loads the entries of a snapshot, skipping this node's own. Returns the number of entries
+   * accepted from each table.
+   */
   restore(document: CatalogSnapshot, now: number): Record<CatalogKind, number>
-  /** Called in order of registration after every change. Returns a function that stops that. */
+  /**
+   * Registers an observer. Observers are called after every change, in order of registration.
+   * Returns a function that removes the observer.
+   */
   observe(observer: (change: CatalogChange) => void): () => void
   snapshot(): CatalogCountersSnapshot
 }

@@ -1,18 +1,18 @@
 /**
- * The routing catalog: which node offers which functions, subscriptions, queues, services and
- * caches, as far as this node knows.
+ * The routing catalog: this node's view of which node offers which functions, subscriptions,
+ * queues, services and caches.
  *
- * Knowledge comes in two ways. Deltas (apply-delta.ts) are what every node of the fabric sends:
- * entries with time stamps, of which the fresher counts, and removals. Owner updates
- * (versioned-owners.ts) are exchanged by nodes that version what they offer: a record with an
- * epoch, a version and a lease, of which the later counts. Once a node is known by such a record,
- * deltas about it count only when it sends them itself.
+ * Information arrives in two ways. Deltas (apply-delta.ts) are sent by every node of the fabric.
+ * They contain removals and timestamped entries, and the later timestamp wins. Owner updates
+ * (versioned-owners.ts) are exchanged by nodes that version what they offer. Each such node has a
+ * record with an epoch, a version and a lease, and the later record wins. Once the catalog holds a
+ * versioned record of a node, it accepts deltas about that node only from the node itself.
  *
- * Its state is in entry-store.ts, its queries are in queries.ts, and changes of many entries in
+ * The state is in entry-store.ts, the queries are in queries.ts, and bulk changes are in
  * maintenance.ts.
  *
- * Each refusal has a typed reason, listed in the result and counted. The catalog sends nothing: its
- * observers do.
+ * Every refusal has a typed reason, which is listed in the result and counted. The catalog itself
+ * sends no messages; its observers do.
  */
 import { applyDelta } from './apply-delta.ts'
 import type { Catalog, CatalogDeps, CatalogOptions, HeardReport } from './catalog-api.ts'
@@ -27,7 +27,10 @@ export function createCatalog(deps: CatalogDeps, options: CatalogOptions = {}): 
   const store = new EntryStore(deps, options)
   const { own, owners } = store
 
-  /** A record that is passed on: it must be alive, and the own one must have content. */
+  /**
+   * Returns a node's record if it may be sent to other nodes. A remote record must have a valid
+   * lease, and this node's own record must have content.
+   */
   function sharedRecord(nodeId: string): OwnerRecord | undefined {
     const record = owners.get(nodeId)
     return record !== undefined && isShared(record) ? record : undefined
@@ -48,8 +51,8 @@ export function createCatalog(deps: CatalogDeps, options: CatalogOptions = {}): 
     },
     instanceOf: (nodeId) => owners.get(nodeId)?.instance_id || undefined,
     eachStamp(visit) {
-      // Passes the records themselves, not copies: a digest reads thousands, several times a
-      // second.
+      // Pass the records themselves instead of copies, because building a digest reads thousands of
+      // them several times a second.
       for (const record of owners.values()) if (isShared(record)) visit(record)
     },
     ownerStamp: (nodeId) => sharedRecord(nodeId)?.stamp(),
@@ -65,7 +68,7 @@ export function createCatalog(deps: CatalogDeps, options: CatalogOptions = {}): 
     beatReport: (nodeId) => owners.get(nodeId)?.beatReport,
     reportOf(nodeId) {
       const record = owners.get(nodeId)
-      // The record itself, since thousands are read at a time.
+      // Return the record itself instead of a copy, because callers read thousands at a time.
       return record?.report === undefined ? undefined : (record as HeardReport)
     },
     beatAgeMs(nodeId) {

@@ -1,13 +1,13 @@
 /**
- * Log lines for changes of the catalog, for two readers. Those who ask why routing decides as it
- * does (`fabric.router`) get one line for each update that changed something, or of which something
- * was refused. Those who ask where a function went (`cluster`) get the functions and nodes by name.
+ * Writes log lines for catalog changes in two scopes. `fabric.router` helps to explain routing
+ * decisions: it gets one line for each update that changed something or was partly refused.
+ * `cluster` helps to find out where a function went: it lists the functions and nodes by name.
  */
 import type { LogScope } from '../../base/index.ts'
 import type { CatalogDelta, NodeRemoval } from '../../wire/index.ts'
 import type { Applied, ChangeSource } from './changes.ts'
 
-/** Names listed in one line; the others are counted. */
+/** The maximum number of names listed in one line. Further names are only counted. */
 const NAMES_MAX = 20
 
 export function createChangeLines(log: LogScope) {
@@ -31,7 +31,10 @@ function updateLine({ counts, delta, refused }: Applied, source: ChangeSource): 
   return `catalog update ${delta.update_id} source=${sourceText(source)} ${what.map(([name, count]) => `${name}=${count}`).join(' ') || 'refreshed'}`
 }
 
-/** "Announced" rather than "gained": an announcement may replace an older one of the same entry. */
+/**
+ * Builds the lines for the `cluster` scope. They say "announced" rather than "gained", because an
+ * announcement may replace an older one of the same entry.
+ */
 function viewLines({ counts, delta }: Applied, source: ChangeSource): string[] {
   const from = `source=${sourceText(source)}`
   const lines: string[] = []

@@ -5,7 +5,7 @@ import type { CatalogEntry, CatalogKey, CatalogKind } from './kinds.ts'
 import type { PolicyRefusal } from './policy.ts'
 
 /**
- * Where a change comes from; `from` is the peer at the other end of the link, not the first sender.
+ * The origin of a change. `from` is the peer at the other end of the link, not the original sender.
  */
 export type ChangeSource =
   | { readonly kind: 'local' }
@@ -14,37 +14,46 @@ export type ChangeSource =
   | { readonly kind: 'departure' }
   | { readonly kind: 'expiry' }
   | { readonly kind: 'restore' }
-  /** The content of the catalog may have changed. */
+  /** The catalog's policy was applied again, which may have changed its content. */
   | { readonly kind: 'policy' }
 
-/** Why an entry, a removal or a whole record was not taken. */
+/** The reason why an entry, a removal or a whole record was refused. */
 export type CatalogRefusal =
   | PolicyRefusal
-  /** It speaks for this node, but did not come from it. */
+  /** The change concerns this node's own entries but came from elsewhere. */
   | 'own_node'
-  /** The node versions its record; other nodes' deltas about it do not count. */
+  /** The owner has a versioned record, so deltas about it from other nodes are ignored. */
   | 'versioned_owner'
-  /** An entry in another node's record. */
+  /** The entry arrived in the record of a node that does not own it. */
   | 'foreign_owner'
-  /** A subscription of another cluster or, being older, of another node. */
+  /**
+   * The subscription id is held by another cluster, or by another node whose announcement takes
+   * precedence.
+   */
   | 'subscription_taken'
-  /** A removal of a subscription by a cluster that does not hold it. */
+  /** A cluster tried to remove a subscription that it does not hold. */
   | 'foreign_cluster'
-  /** Name or id of the function belong to another function. */
+  /** The function's name or id belongs to another function. */
   | 'function_conflict'
-  /** It is older than the known entry. */
+  /** The change is older than the stored entry. */
   | 'older'
-  /** It has the same time as the known entry. */
+  /** The entry has the same timestamp as the stored entry. */
   | 'known'
   | 'expired'
-  /** Announced before the node departed, its lease ended, or the entry was removed. */
+  /**
+   * The entry was announced before its node departed, before its lease ended, or before the entry
+   * was removed.
+   */
   | 'departed'
   | 'removed'
-  /** An older epoch or version of a record. */
+  /** The update has an older epoch or version than the stored record. */
   | 'stale'
-  /** Changes of a record that start from a version which is not the one held. */
+  /** The update is incremental and starts from a version that this node does not hold. */
   | 'gap'
-  /** Another node held a later record of this node than this node itself; its epoch was raised. */
+  /**
+   * Another node held a later record of this node than this node itself, so this node raised its
+   * epoch.
+   */
   | 'refuted'
   | 'owner_entries_max'
   | 'entries_max'
@@ -53,19 +62,19 @@ export type CatalogRefusal =
 export interface Refused {
   readonly reason: CatalogRefusal
   readonly kind: CatalogKind | 'owner'
-  /** Entry, removal key or node id. */
+  /** The refused entry, removal key or node id. */
   readonly subject: CatalogEntry | CatalogKey
 }
 
 export interface Applied {
   readonly counts: CatalogCounts
-  /** Whether anything was added, removed or refreshed, or a record's version rose. */
+  /** True if anything was added, removed or refreshed, or if a record's version increased. */
   readonly changed: boolean
   /**
-   * The changes that passed the checks of policy, ownership and age, including additions that
-   * change nothing.
+   * The changes that passed the policy, ownership and age checks, including additions that changed
+   * nothing.
    */
   readonly delta: CatalogDelta
-  /** The first of them; all are counted. */
+  /** The first refusals, up to a limit. The catalog's counters include all of them. */
   readonly refused: readonly Refused[]
 }

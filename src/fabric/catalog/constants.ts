@@ -1,32 +1,41 @@
-/** Limits and times of the catalog, each with its unit and why it is that. */
+/** The catalog's limits and durations, each with its unit and the reason for its value. */
 
 /**
- * Seconds an entry of a node lives when its settings do not say; also how long a departed node
- * stays refused.
+ * The default lifetime of a node's entries, in seconds. It is also how long announcements of a
+ * departed node are refused.
  */
 export const CATALOG_TTL_SECONDS = 120
 
 /**
- * Most entries of one node: half of all, so that one that is broken or hostile leaves room for
- * others. Nodes up to 0.2.0 take 20,000.
+ * The maximum number of entries of one node. It is half of the total limit, so that a broken or
+ * hostile node leaves room for others. Nodes up to version 0.2.0 accept 20,000.
  */
 export const ENTRIES_PER_OWNER_MAX = 100_000
-/** Most entries of all nodes together: about 150 MB, as they come from a socket. */
+/**
+ * The maximum number of entries of all nodes together. That many entries take about 150 MB when
+ * received from a socket.
+ */
 export const ENTRIES_MAX = 200_000
-/** Most nodes in the catalog, including departed and expired ones that are still remembered. */
+/**
+ * The maximum number of nodes in the catalog, including departed and expired nodes that are still
+ * remembered.
+ */
 export const OWNERS_MAX = 10_000
 
 /**
- * Removed keys that a record remembers. A node that asks for changes from further back gets the
- * whole record.
+ * The maximum number of removed keys that a record remembers. A node that asks for older changes
+ * gets the whole record.
  */
 export const REMOVALS_REMEMBERED_MAX = 256
-/** Departed, expired and refused owners that are remembered; the oldest is dropped first. */
+/**
+ * The maximum number of departed, expired and refused owners that are remembered. The oldest is
+ * dropped first.
+ */
 export const TOMBSTONES_MAX = 20_000
 /**
- * Entries that share one version number; the limit allows a large record to be sent in pieces that
- * are each complete.
+ * The maximum number of changes that share one version number. The limit lets a large record be
+ * sent in pieces that each contain only complete versions.
  */
 export const CHANGES_PER_VERSION_MAX = 64
-/** Refusals listed in one result; all of them are counted. */
+/** The maximum number of refusals listed in one result. Refusals beyond it are still counted. */
 export const REFUSALS_LISTED_MAX = 100

@@ -1,4 +1,4 @@
-/** Builds deltas, and counts what applying one changed. */
+/** Builds deltas, and counts the changes that result from applying one. */
 import type { CatalogDelta } from '../../wire/index.ts'
 import {
   CATALOG_KINDS,
@@ -9,7 +9,8 @@ import {
 } from './kinds.ts'
 
 /**
- * Entries of each kind that were added (or took the place of an older announcement) and removed.
+ * The number of entries of each kind that were added and removed. An entry that replaces an older
+ * announcement counts as added.
  */
 export type CatalogCounts = { [K in `${CatalogKind}_added` | `${CatalogKind}_removed`]: number }
 
@@ -47,7 +48,7 @@ const NO_LISTS = Object.fromEntries(
 
 export type DeltaDraft = ReturnType<typeof draftDelta>
 
-/** A delta under construction; apply its removals before its additions. */
+/** Creates a builder for a delta. The delta's removals must be applied before its additions. */
 export function draftDelta() {
   const lists: Record<string, unknown[]> = {}
   let isEmpty = true
@@ -63,7 +64,7 @@ export function draftDelta() {
     },
     add: (kind: CatalogKind, entry: CatalogEntry) => append(kind, entry),
     remove: (kind: CatalogKind, key: CatalogKey) => append(REMOVALS_OF[kind], key),
-    /** The draft must not be changed afterwards. */
+    /** Returns the finished delta. The draft must not be changed afterwards. */
     finish: ({ update_id, cluster_id, sent_at }: DeltaHeader) =>
       ({ update_id, cluster_id, sent_at, ...NO_LISTS, ...lists }) as unknown as CatalogDelta,
   }

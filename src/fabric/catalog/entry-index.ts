@@ -1,10 +1,10 @@
 /**
- * Finds entries by what callers ask for: functions by name and id, subscriptions by topic, queues
- * and services by name.
+ * Indexes entries by the values that callers search for: functions by name and id, subscriptions by
+ * topic, and queues and services by name.
  *
- * It contains visible entries only, each once. A name has one entry or a list of them: every node
- * of a fabric offers the same two dozen functions, and a set of as many takes three times the
- * memory.
+ * The index contains only visible entries, each of them once. A name maps to a single entry or to
+ * an array rather than a set. Every node of a fabric offers the same two dozen functions, and sets
+ * would take three times as much memory.
  */
 import { TopicTrie } from '../../base/index.ts'
 import type {
@@ -18,7 +18,7 @@ import type {
 import type { FunctionConflict } from './function-conflict.ts'
 import { type CatalogEntry, type CatalogKind, sameTexts } from './kinds.ts'
 
-/** Entries under names. */
+/** Maps each name to one or more entries. */
 class NameIndex<E extends object> {
   readonly #entries = new Map<string, E | E[]>()
 
@@ -30,7 +30,7 @@ class NameIndex<E extends object> {
     return this.#entries.size
   }
 
-  /** One entry under the name. */
+  /** Returns any one of the entries with this name. */
   any(name: string): E | undefined {
     const held = this.#entries.get(name)
     return Array.isArray(held) ? held[0] : held
@@ -49,7 +49,7 @@ class NameIndex<E extends object> {
     else if (held !== entry) this.#entries.set(name, [held, entry])
   }
 
-  /** True when the name has no entry left. */
+  /** Removes an entry. Returns true if it was the last entry with this name. */
   remove(name: string, entry: E): boolean {
     const held = this.#entries.get(name)
     if (held === entry) return this.#entries.delete(name)
@@ -61,7 +61,7 @@ class NameIndex<E extends object> {
   }
 }
 
-/** The member by which entries of a kind are found. */
+/** For each kind, the field by which its entries are indexed. */
 const NAMED_BY = {
   queues: 'queue_name',
   services: 'name',
@@ -80,11 +80,11 @@ export class EntryIndex {
   readonly caches = new NameIndex<CacheRoleEntry>()
   readonly cache_profiles = new NameIndex<CacheProfileEntry>()
   readonly #topics = new Map<string, TopicEntry>()
-  /** Names of functions by their ids, where the two differ. */
+  /** Maps function ids to names, only for functions whose id differs from their name. */
   readonly #nameOfId = new Map<string, string>()
   /**
-   * Subscription ids by pattern. Created on first use: a node without publishers never matches a
-   * topic.
+   * Subscription ids by pattern. The trie is built on first use, because a node without publishers
+   * never matches a topic.
    */
   #trie: TopicTrie<string> | undefined
 
@@ -153,7 +153,7 @@ export class EntryIndex {
     return this[kind] as NameIndex<CatalogEntry>
   }
 
-  /** Replaces an entry by another one with the same key. */
+  /** Replaces an entry with another one that has the same key. */
   replace(kind: CatalogKind, known: CatalogEntry, entry: CatalogEntry): void {
     if (
       kind === 'topics' &&
@@ -163,7 +163,8 @@ export class EntryIndex {
       return
     }
     if (known === entry) return
-    // Not removed first: the name must not be free in between, since its id would be too.
+    // Except for subscriptions, add before removing. Otherwise a function's name would be free for
+    // a moment, and its id would be released too.
     if (kind === 'topics') this.remove(kind, known)
     this.add(kind, entry)
     if (kind !== 'topics') this.remove(kind, known)

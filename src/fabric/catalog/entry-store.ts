@@ -1,10 +1,11 @@
 /**
- * The entries of all owners, and the one way to change them: begin a batch, fill it, finish it.
+ * Stores the entries of all owners. They are changed only through batches: begin a batch, make the
+ * changes, then finish it.
  *
- * An entry is visible or hidden: a record with versions must stay whole to be passed on, even if a
- * policy or another owner's claim hides one of its entries. The index holds visible entries only.
- * apply-delta.ts decides which changes of entries with time stamps are accepted,
- * versioned-owners.ts decides it for records with versions.
+ * An entry is either visible or hidden. A versioned record must stay complete so that it can be
+ * forwarded, even if the policy or another owner's claim hides one of its entries. The index holds
+ * only visible entries. apply-delta.ts decides which changes to timestamped entries are accepted,
+ * and versioned-owners.ts does the same for versioned records.
  */
 import type { Env } from '../../base/index.ts'
 import type { FunctionEntry, NodeEntry, TopicEntry } from '../../wire/index.ts'
@@ -33,7 +34,7 @@ import { OwnerRecord } from './owner-record.ts'
 import { type CatalogPolicy, createCatalogPolicy } from './policy.ts'
 import { createTombstones } from './tombstones.ts'
 
-/** One change in the making. */
+/** A set of changes that is being applied and has not been finished yet. */
 export type Batch = ReturnType<EntryStore['begin']>
 
 export class EntryStore {
@@ -47,16 +48,19 @@ export class EntryStore {
   readonly owners = new Map<string, OwnerRecord>()
   /** The record of this node. */
   readonly own: OwnerRecord
-  /** The record that came whole last. */
+  /** The record that was most recently received in full. */
   latestWhole: OwnerRecord | undefined
   readonly index = new EntryIndex()
   readonly tombstones = createTombstones()
   readonly refusals: Partial<Record<CatalogRefusal, number>> = {}
   readonly counts = { deltas_applied: 0, owner_updates_applied: 0, refutations: 0 }
-  /** Rises with each change that a query could see. */
+  /** A counter that increases with every change that can affect a query. */
   generation = 0
   readonly #entriesMax: number
-  /** Unix seconds minus monotonic ones when this run began. */
+  /**
+   * The difference between the wall clock and the monotonic clock when the store was created, in
+   * seconds.
+   */
   readonly #startOffset: number
   readonly #onRefused: CatalogDeps['onRefused']
   readonly #logChange: ReturnType<typeof createChangeLines>
@@ -99,7 +103,7 @@ export class EntryStore {
       draft: draftDelta(),
       counts: emptyCounts(),
       refused: [] as Refused[],
-      /** Whether a query could see a difference. */
+      /** True if the batch can affect the result of a query. */
       isNoticeable: false,
       /** Functions or subscriptions whose names or ids became free. */
       released: [] as AnyEntry[],
@@ -117,7 +121,10 @@ export class EntryStore {
     if (batch.refused.length < REFUSALS_LISTED_MAX) batch.refused.push({ reason, kind, subject })
   }
 
-  /** For an entry of a record that was refused as a whole, and counted once. */
+  /**
+   * Reports a refusal to the `onRefused` callback without counting it. This is used for the entries
+   * of a record that was refused as a whole and counted once.
+   */
   reportRefused(
     reason: CatalogRefusal,
     kind: CatalogKind | 'owner',
@@ -127,9 +134,9 @@ export class EntryStore {
   }
 
   /**
-   * Adds an entry to a record, or replaces the one with its key. A record with versions also keeps
-   * an entry that may not be visible, hidden.
-   * @returns false when the entry was refused
+   * Adds an entry to a record, or replaces the entry with the same key. If the entry may not be
+   * visible, a versioned record still keeps it as a hidden entry.
+   * @returns False if the entry was refused and not stored.
    */
   put(
     batch: Batch,
@@ -168,7 +175,10 @@ export class EntryStore {
     return true
   }
 
-  /** @param before the entry of this key that was visible until now */
+  /**
+   * Makes an entry visible and records the addition in the batch.
+   * @param before The entry with the same key that was visible until now, if any.
+   */
   #show(
     batch: Batch,
     record: OwnerRecord,
@@ -209,7 +219,7 @@ export class EntryStore {
     this.owners.delete(record.node_id)
   }
 
-  /** Forgets an owner without versions of which nothing is known any more. */
+  /** Deletes an unversioned record that has neither entries nor remembered removals. */
   dropIfEmpty(record: OwnerRecord): void {
     if (record.size === 0 && record.epoch === 0 && record.removedAt === undefined)
       this.owners.delete(record.node_id)
@@ -224,7 +234,10 @@ export class EntryStore {
     this.#conceal(batch, kind, entry)
   }
 
-  /** Shows hidden entries that may be visible now: all, or those that `isWanted`. */
+  /**
+   * Reveals the hidden entries that may now be visible. If `isWanted` is given, only entries that
+   * it accepts are considered.
+   */
   reveal(batch: Batch, isWanted?: (kind: CatalogKind, entry: CatalogEntry) => boolean): void {
     for (const [entry, kind] of [...this.#hidden]) {
       if (isWanted?.(kind, entry) === false) continue
@@ -241,9 +254,9 @@ export class EntryStore {
   }
 
   /**
-   * Ends a batch and notifies the observers.
-   * @param isNews whether they are notified even if no entry was added or removed
-   * @param isChanged whether something besides entries changed
+   * Finishes a batch and notifies the observers.
+   * @param isNews Whether to notify the observers even if no entry was added or removed.
+   * @param isChanged Whether something other than entries changed.
    */
   finish(
     batch: Batch,
@@ -262,7 +275,7 @@ export class EntryStore {
     return applied
   }
 
-  /** Of a delta that this node makes. */
+  /** Returns the header for a delta that this node creates. */
   headerAt(now: number): DeltaHeader {
     return { update_id: this.env.random.ulid(), cluster_id: this.clusterId, sent_at: now }
   }
@@ -292,8 +305,9 @@ export class EntryStore {
   }
 
   /**
-   * Why an entry can not be visible although the policy allows it: another owner holds its name. An
-   * older holder of a subscription yields.
+   * Tries to claim an entry's function name and id, or its subscription id. Returns the refusal
+   * reason if another owner holds it, in which case the entry cannot be visible even though the
+   * policy allows it. A subscription's current holder is displaced if its announcement is older.
    */
   #claim(kind: CatalogKind, entry: CatalogEntry): CatalogRefusal | undefined {
     if (kind === 'functions') {
@@ -320,7 +334,10 @@ export class EntryStore {
     return undefined
   }
 
-  /** For observers an entry that is no longer visible is removed, whether it is kept or not. */
+  /**
+   * Takes an entry out of the index. Observers see this as a removal, even if the record keeps the
+   * entry as hidden.
+   */
   #conceal(batch: Batch, kind: CatalogKind, entry: CatalogEntry): void {
     this.index.remove(kind, entry)
     batch.draft.remove(kind, keyOf(kind, entry))
@@ -338,12 +355,15 @@ export class EntryStore {
 
   // Lifetimes
 
-  /** Milliseconds since the last sign of life of a versioned owner. */
+  /** Returns the milliseconds since the last heartbeat of a versioned record's owner. */
   ageMs(record: OwnerRecord): number {
     return this.env.clock.monotonic() - record.heardAtMs
   }
 
-  /** The lease of the longest-lived entry; an empty record's is that of the catalog. */
+  /**
+   * Returns the length of a record's lease, which is the longest TTL among its entries. An empty
+   * record uses the catalog's TTL.
+   */
   leaseMs(record: OwnerRecord): number {
     return (record.ttlMax > 0 ? record.ttlMax : this.ttlSeconds) * 1000
   }
@@ -353,9 +373,10 @@ export class EntryStore {
   }
 
   /**
-   * Entries without versions, as of Python nodes, are dated by the clock of their node. When the
-   * clock here is set ahead, they are still alive; one that ends too late does no harm, for
-   * membership removes nodes that are gone.
+   * Returns true if an unversioned entry, such as one from a Python node, has expired. Such entries
+   * are dated by their owner's clock, so expiry is also checked against monotonic time: setting
+   * this host's clock forward must not expire them. Expiring an entry late is harmless, because
+   * membership removes nodes that are down.
    */
   isOutdated(entry: CatalogEntry, now: number): boolean {
     return (
@@ -371,14 +392,14 @@ export class EntryStore {
   isLiveIn(record: OwnerRecord, entry: CatalogEntry, now: number): boolean {
     if (record === this.own) return true
     if (record.epoch === 0) return !this.isOutdated(entry, now)
-    // One beat renews all entries; an entry with a short life does not disappear between two beats
-    // of a living node.
+    // One heartbeat renews all entries. The descriptor's TTL is the minimum, so that a short-lived
+    // entry does not disappear between two heartbeats of a live node.
     return (
       this.ageMs(record) <= Math.max(entry.ttl_seconds, record.descriptor?.ttl_seconds ?? 0) * 1000
     )
   }
 
-  /** Ends a versioned record whose lease is over. */
+  /** Removes a versioned record whose lease has expired, and leaves a tombstone. */
   lapse(batch: Batch, record: OwnerRecord): void {
     const { node_id: nodeId, epoch, version, beat } = record
     const lease = this.leaseMs(record)
@@ -396,7 +417,7 @@ export class EntryStore {
   }
 }
 
-/** A key that only one owner may hold. */
+/** Returns the names and ids that an entry claims exclusively, as strings. */
 function claimsOf(kind: CatalogKind, entry: CatalogEntry): readonly string[] {
   if (kind === 'topics') return [`topic ${(entry as TopicEntry).subscription_id}`]
   if (kind !== 'functions') return []

@@ -1,8 +1,8 @@
 /**
- * Which of two announcements of one entry counts, and how long.
+ * Decides which of two announcements of an entry wins, and when an entry expires.
  *
- * This check ends gossip's echoes: an announcement that comes again changes nothing, so it is not
- * passed on.
+ * This check also stops gossip from looping: a repeated announcement changes nothing, so it is not
+ * forwarded.
  */
 
 /** Times are in Unix seconds, lifetimes in seconds. */
@@ -11,13 +11,16 @@ export interface Lifetime {
   readonly ttl_seconds: number
 }
 
-/** An entry exactly at its limit is still alive. */
+/**
+ * Returns true if an entry has expired. An entry exactly at the end of its lifetime is still alive.
+ */
 export function isExpired({ advertised_at, ttl_seconds }: Lifetime, now: number): boolean {
   return now > advertised_at + ttl_seconds
 }
 
 /**
- * Negative: `newcomer` is older and refused. 0: it changes nothing. Positive: it replaces `known`.
+ * Compares two announcements of an entry. Returns a negative number if `newcomer` is older and must
+ * be refused, 0 if it changes nothing, and a positive number if it replaces `known`.
  */
 export function compareFreshness(newcomer: Lifetime, known: Lifetime): number {
   if (newcomer.advertised_at !== known.advertised_at)

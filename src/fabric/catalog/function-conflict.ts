@@ -1,16 +1,16 @@
 /** In the whole catalog, each function name belongs to one id, and each id to one name. */
 import { MpregError } from '../../wire/index.ts'
 
-/** The conflict of an entry that maps a name to an id. */
+/** Describes why an entry cannot map its function name to its id. */
 export interface FunctionConflict {
   readonly kind: 'name' | 'id'
   /** The name or id that is taken. */
   readonly taken: string
-  /** The id or name that it belongs to. */
+  /** The id or name that `taken` is already mapped to. */
   readonly mappedTo: string
 }
 
-/** A local function with a name or id that belongs to another function. */
+/** Thrown when the name or id of a local function already belongs to another function. */
 export class FunctionConflictError extends MpregError {
   override readonly name = 'FunctionConflictError'
   readonly code: 'name_conflict' | 'id_conflict'

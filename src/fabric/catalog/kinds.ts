@@ -1,9 +1,9 @@
 /**
- * The seven kinds of catalog entries: their keys, and the names of their lists in a delta.
+ * Defines the seven kinds of catalog entries, their keys, and the names of their lists in a delta.
  *
- * An entry's key within the catalog is its owner (`cluster_id`, `node_id`) and what distinguishes
- * it from the owner's other entries of that kind. Only subscriptions have a global key, their id.
- * Removals carry the members of the key and nothing else.
+ * An entry's key consists of its owner (`cluster_id`, `node_id`) and the fields that distinguish it
+ * from the owner's other entries of that kind. Only subscriptions have a global key, which is their
+ * id. A removal carries the fields of the key and nothing else.
  */
 import {
   type CacheProfileEntry,
@@ -56,7 +56,7 @@ export const CATALOG_KINDS = [
 export type CatalogKind = (typeof CATALOG_KINDS)[number]
 export type CatalogEntry = EntryOfKind[CatalogKind]
 export type CatalogKey = KeyOfKind[CatalogKind]
-/** An entry with its kind, as one value. */
+/** An entry tagged with its kind. */
 export type AnyEntry = {
   [K in CatalogKind]: { readonly kind: K; readonly entry: EntryOfKind[K] }
 }[CatalogKind]
@@ -66,7 +66,7 @@ export type AnyKey = {
 
 type RemovalList = Extract<keyof CatalogDelta, `${string}_removals`>
 
-/** Name of the list of a kind's removals in a delta. */
+/** For each kind, the name of the list in a delta that holds its removals. */
 export const REMOVALS_OF: { readonly [K in CatalogKind]: RemovalList } = {
   functions: 'function_removals',
   topics: 'topic_removals',
@@ -77,7 +77,10 @@ export const REMOVALS_OF: { readonly [K in CatalogKind]: RemovalList } = {
   nodes: 'node_removals',
 }
 
-/** What distinguishes the entries of one kind and owner. Subscriptions have a key of their own. */
+/**
+ * The fields that distinguish entries of the same kind and owner. Subscriptions are omitted,
+ * because their key is their id.
+ */
 const KEY_MEMBERS: { readonly [K in Exclude<CatalogKind, 'topics'>]: readonly string[] } = {
   functions: ['identity', 'resources'],
   queues: ['queue_name'],
@@ -100,8 +103,8 @@ export function keyOf(kind: CatalogKind, entry: CatalogEntry): CatalogKey {
 }
 
 /**
- * The key as text, different for different keys of all kinds of one node. Accepts an entry in place
- * of its key.
+ * Returns a key as a string that is unique among all entries of one node, across all kinds. An
+ * entry can be passed in place of its key.
  */
 export function keyText(kind: CatalogKind, key: CatalogKey | CatalogEntry): string {
   return JSON.stringify([kind, ...keyParts(kind, key)])
@@ -120,8 +123,8 @@ function keyParts(kind: CatalogKind, key: CatalogKey | CatalogEntry): readonly u
 }
 
 /**
- * Whether an entry has this key, both being of one kind and one node. The same answer as comparing
- * texts, without building them.
+ * Returns true if an entry has this key. Both must be of the same kind and node. The result equals
+ * a comparison of their `keyText`, without the cost of building the strings.
  */
 export function hasKey(
   kind: CatalogKind,
@@ -174,21 +177,24 @@ export function sameTexts(a: readonly string[], b: readonly string[]): boolean {
 
 const TIMES: ReadonlySet<string> = new Set(['advertised_at', 'ttl_seconds'])
 
-/** Whether two entries with the same key have the same content, whatever their times. */
+/**
+ * Returns true if two entries with the same key have the same content, ignoring their timestamps
+ * and TTLs.
+ */
 export function sameContent<K extends CatalogKind>(
   kind: K,
   a: EntryOfKind[K],
   b: EntryOfKind[K],
 ): boolean {
-  // Most entries are unchanged, and to print both takes much longer.
+  // Most entries are unchanged, and this comparison is much faster than serializing both.
   if (isSame(a, b, TIMES)) return true
   const { write } = catalogRecords[kind] as { write(entry: EntryOfKind[K]): string }
   return write(a) === write({ ...b, advertised_at: a.advertised_at, ttl_seconds: a.ttl_seconds })
 }
 
 /**
- * Whether two values of plain data are equal at every level.
- * @param except members of the top level that may differ
+ * Returns true if two plain data values are deeply equal.
+ * @param except The top-level properties whose values may differ.
  */
 export function isSame(a: unknown, b: unknown, except?: ReadonlySet<string>): boolean {
   if (a === b) return true

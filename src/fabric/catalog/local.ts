@@ -1,10 +1,10 @@
 /**
- * The entries of this node: changes are collected, and `commit` applies them as one batch and
- * returns the delta for other nodes.
+ * Manages this node's own entries. Changes are collected until `commit`, which applies them as one
+ * batch and returns the delta for other nodes.
  *
- * A changed version or resource set is another key. Replacing all entries of a kind therefore
- * removes the keys that are no longer among them in the same delta that adds the new ones, so that
- * no node keeps calling what is gone.
+ * Changing a function's version or resources changes its key. Replacing all entries of a kind
+ * therefore removes the obsolete keys in the same delta that adds the new ones, so that no node
+ * keeps calling a function that no longer exists.
  */
 import type { FunctionEntry, SelfReport } from '../../wire/index.ts'
 import type { Commit, LocalOwner } from './catalog-api.ts'
@@ -55,7 +55,10 @@ export class OwnEntries implements LocalOwner {
     this.#set(kind, entry, this.#record.find(kind, entry))
   }
 
-  /** @param at position of the announced entry with the same key; -1 = none */
+  /**
+   * Queues an entry for the next commit, unless it equals the announced one.
+   * @param at The position of the announced entry with the same key, or -1 if there is none.
+   */
   #set<K extends CatalogKind>(kind: K, entry: EntryOfKind[K], at: number): void {
     const { clusterId, nodeId } = this.#store
     if (entry.node_id !== nodeId || entry.cluster_id !== clusterId) {
@@ -129,7 +132,10 @@ export class OwnEntries implements LocalOwner {
     return found
   }
 
-  /** This very batch may remove the entry that holds a name or id, or add one that takes it. */
+  /**
+   * Throws if a function's name or id is taken. Pending changes are considered too, because they
+   * may remove the entry that holds the name or id, or add one that takes it.
+   */
   #refuseConflict({ identity: { name, function_id } }: FunctionEntry): void {
     const added = this.#pending.conflict(name, function_id)
     if (added !== undefined) throw new FunctionConflictError(added)
@@ -137,7 +143,7 @@ export class OwnEntries implements LocalOwner {
     if (found !== undefined && !this.#isGivenUp(found)) throw new FunctionConflictError(found)
   }
 
-  /** Whether the batch removes every entry of the conflicting function. */
+  /** Returns true if the pending changes remove every entry of the conflicting function. */
   #isGivenUp({ kind, taken, mappedTo }: FunctionConflict): boolean {
     for (const entry of this.#store.index.functions.all(kind === 'name' ? taken : mappedTo)) {
       const isOwn = entry.node_id === this.nodeId
@@ -153,7 +159,7 @@ export class OwnEntries implements LocalOwner {
     const batch = store.begin({ kind: 'local' }, store.env.clock.wall())
     const before = own.version
     let count = 0
-    // Removals come first: a released name may be taken again in the same batch.
+    // Apply removals first, so that a released name can be taken again in the same batch.
     for (const change of changes) {
       const at = 'entry' in change ? -1 : own.find(change.kind, change.key)
       if (at < 0 || 'entry' in change) continue
@@ -174,12 +180,15 @@ export class OwnEntries implements LocalOwner {
 }
 
 /**
- * Collected changes by key, and the names and ids of the functions among them: a new one is
- * compared with these, not with every entry.
+ * The uncommitted changes, by key. The names and ids of the functions among them are indexed, so
+ * that checking a new function for conflicts does not scan every change.
  */
 class PendingChanges {
   readonly #changes = new Map<string, LocalChange>()
-  /** Functions that are added: name -> id, and the number of entries with that pair. */
+  /**
+   * For the name of each function being added, its id and the number of pending entries with that
+   * name and id.
+   */
   readonly #named = new Map<string, { readonly functionId: string; entries: number }>()
   readonly #nameOfId = new Map<string, string>()
 

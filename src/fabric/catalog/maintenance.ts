@@ -1,6 +1,6 @@
 /**
- * Changes of the catalog that concern many entries at once: a node left, entries expired, the
- * policy changed, or stored ones come back.
+ * Bulk changes to the catalog: removing a departed node, pruning expired entries, applying a
+ * changed policy, and restoring a snapshot.
  */
 import type { CatalogDelta, CatalogSnapshot } from '../../wire/index.ts'
 import { applyDelta } from './apply-delta.ts'
@@ -42,7 +42,10 @@ export function prune(store: EntryStore, now: number): CatalogCounts {
   return store.finish(batch, false, false).counts
 }
 
-/** @param record without versions: its entries expire one by one */
+/**
+ * Removes the expired entries and the old remembered removals of a record.
+ * @param record An unversioned record, whose entries expire individually.
+ */
 function pruneEntries(store: EntryStore, batch: Batch, record: OwnerRecord): void {
   const { now } = batch
   if (now > record.expiresFrom) {

@@ -1,11 +1,12 @@
 /**
  * The record of one node: its entries of all kinds and, if the node versions them, the version at
- * which each last changed.
+ * which each entry last changed.
  *
- * A process may hold a million of these (a thousand simulated nodes that each know a thousand), so
- * a record is two arrays of equal length: the entries, shared with the other nodes that know them,
- * and one number for each. Records of nodes that offer alike share the numbers too. A small record
- * is searched entry by entry; a large one has a map.
+ * A process may hold a million records (a thousand simulated nodes that each know a thousand
+ * others), so the layout is compact. A record is two arrays of equal length. One holds the entries,
+ * which are shared with the other nodes in the process that know them. The other holds one packed
+ * number per entry, and is shared between the records of nodes with similar offers. A small record
+ * is searched linearly, while a large one has a map.
  */
 
 import type { SelfReport } from '../../wire/index.ts'
@@ -22,21 +23,24 @@ import {
   keyText,
 } from './kinds.ts'
 
-/** Names one state of a versioned record. */
+/** Identifies one state of a versioned record. */
 export interface OwnerStamp {
   readonly node_id: string
   /**
-   * Unix milliseconds of the process start; higher when another node held a later record of an
-   * earlier process.
+   * The start time of the owner's process, in Unix milliseconds. The owner raises it if another
+   * node holds a later record from an earlier process.
    */
   readonly epoch: number
-  /** Rises with each change of the content. */
+  /** Increases with every change of the content. */
   readonly version: number
-  /** Rises with each renewal of the lease; does not depend on the content. */
+  /**
+   * The heartbeat counter. It increases with every renewal of the lease, independently of the
+   * content.
+   */
   readonly beat: number
 }
 
-/** The content of a record at one time. */
+/** Identifies the content of a record at one point in time. */
 export type RecordState = Pick<OwnerStamp, 'epoch' | 'version'>
 
 /** An entry and the version at which it last changed. */
@@ -45,19 +49,21 @@ export type OwnerChange = AnyEntry & { readonly version: number }
 /** A removed key, and the version at which it was removed. */
 export type OwnerRemoval = AnyKey & { readonly version: number }
 
-/** A versioned record, or what changed in it after `since`. */
+/** A whole versioned record, or the changes made to it after version `since`. */
 export interface OwnerUpdate extends OwnerStamp {
   readonly cluster_id: string
   readonly instance_id: string
-  /** Milliseconds since the beat was first received, summed over all the nodes it passed. */
+  /**
+   * Milliseconds since the heartbeat was first received, summed over all the nodes that relayed it.
+   */
   readonly age_ms: number
-  /** What the node reported of itself with its beat. */
+  /** The self-report that the node sent with its heartbeat. */
   readonly report?: SelfReport
-  /** The version these changes start from; 0 = from nothing. */
+  /** The version that these changes start from, or 0 if they start from an empty record. */
   readonly since: number
   /**
-   * On every piece of a record that is sent whole: the version of the whole. A node that has an
-   * older one starts again with the first piece.
+   * The version of the complete record. It is set on every piece of a record that is sent in full.
+   * A node that holds an older version starts again from the first piece.
    */
   readonly whole?: number
   readonly entries: readonly OwnerChange[]
@@ -65,13 +71,13 @@ export interface OwnerUpdate extends OwnerStamp {
 }
 
 /**
- * A record with more entries than this has a map. That takes twice the memory of the rest, and each
- * node has a record of every other: those without much besides the functions that all nodes have do
- * without.
+ * A record with more entries than this gets a lookup map. The map takes twice as much memory as the
+ * rest of the record, and each node holds a record of every other node. The threshold avoids the
+ * map for nodes that offer little more than the functions common to all nodes.
  */
 const SCANNED_MAX = 64
 
-// A stamp number is version * 16 + hidden * 8 + kind.
+// Each entry's packed number is `version * 16 + hidden * 8 + kind`.
 const KIND_BITS = 7
 const HIDDEN_BIT = 8
 const VERSION_UNIT = 16
@@ -84,32 +90,47 @@ export class OwnerRecord {
   readonly node_id: string
   cluster_id = ''
   instance_id = ''
-  /** 0: the node does not version its entries; each expires by its own time stamp. */
+  /**
+   * The record's epoch, or 0 if the node does not version its entries. In that case each entry
+   * expires by its own timestamp.
+   */
   epoch = 0
   version = 0
   beat = 0
-  /** Monotonic milliseconds at which any node first received the beat, as far as known. */
+  /**
+   * The estimated time at which any node first received the latest heartbeat, in monotonic
+   * milliseconds.
+   */
   heardAtMs = 0
-  /** What the node last reported of itself, unread. */
+  /** The node's most recent self-report, not yet parsed. */
   report: SelfReport | undefined
-  /** Of that report, like {@link heardAtMs}: the same when it came with the latest beat. */
+  /**
+   * When `report` was first received, measured like {@link heardAtMs}. The two are equal if the
+   * report came with the latest heartbeat.
+   */
   reportedAtMs = 0
-  /** Seconds of the longest-lived entry. */
+  /** The longest TTL among the entries, in seconds. */
   ttlMax = 0
-  /** No entry without version expires before this, in Unix seconds. */
+  /** The earliest time at which an unversioned entry can expire, in Unix seconds. */
   expiresFrom = Number.POSITIVE_INFINITY
   /** The visible node descriptor. */
   descriptor: EntryOfKind['nodes'] | undefined
-  /** Changes are known from this version on. */
+  /** The oldest version from which the history of changes is complete. */
   historyFrom = 0
-  /** By rising version; only for a versioned record. */
+  /** The remembered removals, in ascending order of version. Only a versioned record has them. */
   removals: OwnerRemoval[] | undefined
-  /** Key texts removed from an unversioned record, with the Unix seconds of their removal. */
+  /**
+   * The keys removed from an unversioned record, as `keyText` strings, with the time of each
+   * removal in Unix seconds.
+   */
   removedAt: Map<string, number> | undefined
 
   #entries: CatalogEntry[] = []
   #stamps: number[] = []
-  /** Other records may use the numbers: they are copied before a change. */
+  /**
+   * True if other records may share the `#stamps` array, which must then be copied before it is
+   * changed.
+   */
   #areStampsShared = false
   #positions: Map<string, number> | undefined
 
@@ -130,8 +151,8 @@ export class OwnerRecord {
   }
 
   /**
-   * A hidden entry: kept for other nodes but not offered here, because of a policy or another
-   * owner's claim.
+   * Returns true if an entry is hidden. A hidden entry is kept so that it can be forwarded, but
+   * this node does not use it because of the policy or another owner's claim.
    */
   isHiddenAt(at: number): boolean {
     return ((this.#stamps[at] as number) & HIDDEN_BIT) !== 0
@@ -141,7 +162,7 @@ export class OwnerRecord {
     return Math.floor((this.#stamps[at] as number) / VERSION_UNIT)
   }
 
-  /** Position of the entry with this key; -1 = none. */
+  /** Returns the position of the entry with this key, or -1 if there is none. */
   find(kind: CatalogKind, key: CatalogKey | CatalogEntry): number {
     if (this.#positions !== undefined) return this.#positions.get(keyText(kind, key)) ?? -1
     const code = KIND_CODES[kind]
@@ -155,7 +176,7 @@ export class OwnerRecord {
     return -1
   }
 
-  /** Adds an entry whose key is not there. */
+  /** Adds an entry whose key is not in the record yet. */
   append(kind: CatalogKind, entry: CatalogEntry, version: number, hidden: boolean): void {
     const at = this.#entries.length
     this.#entries.push(entry)
@@ -168,7 +189,7 @@ export class OwnerRecord {
     this.#noteLifetime(entry)
   }
 
-  /** Puts an entry in the place of one with the same key. */
+  /** Replaces the entry at a position with one that has the same key. */
   replaceAt(at: number, entry: CatalogEntry, version: number, hidden: boolean): void {
     this.#setStamp(at, stampOf(this.kindAt(at), version, hidden))
     this.#entries[at] = entry
@@ -180,7 +201,8 @@ export class OwnerRecord {
   }
 
   /**
-   * The last entry takes the place of the removed one: walk backwards when removing while walking.
+   * Removes an entry by moving the last entry into its position. Iterate backwards when removing
+   * entries in a loop.
    */
   removeAt(at: number): void {
     this.#positions?.delete(keyText(this.kindAt(at), this.entryAt(at)))
@@ -194,8 +216,8 @@ export class OwnerRecord {
   }
 
   /**
-   * Releases the spare room of the arrays.
-   * @param like a record whose numbers may be the same
+   * Releases the unused capacity of the arrays.
+   * @param like Another record. If its packed numbers equal this record's, the two share one array.
    */
   compact(like?: OwnerRecord): void {
     this.#entries = this.#entries.slice()
@@ -216,7 +238,7 @@ export class OwnerRecord {
     return this.#stamps
   }
 
-  /** Recomputes the bounds on lifetimes; otherwise they only widen. */
+  /** Recomputes `ttlMax` and `expiresFrom`. Between calls, these bounds only widen. */
   measureLifetimes(): void {
     this.ttlMax = 0
     this.expiresFrom = Number.POSITIVE_INFINITY
@@ -227,7 +249,8 @@ export class OwnerRecord {
     this.removals ??= []
     this.removals.push({ kind, key, version } as OwnerRemoval)
     if (this.removals.length > REMOVALS_REMEMBERED_MAX) {
-      // They are grouped by kind, so the latest of the dropped ones need not be the last.
+      // Removals are grouped by kind, so the last one dropped does not necessarily have the highest
+      // version.
       for (const gone of this.removals.splice(0, REMOVALS_REMEMBERED_MAX / 4))
         this.historyFrom = Math.max(this.historyFrom, gone.version)
     }
@@ -242,25 +265,28 @@ export class OwnerRecord {
     return { node_id: this.node_id, epoch: this.epoch, version: this.version, beat: this.beat }
   }
 
-  /** What the node reported with its latest beat. */
+  /** The self-report that came with the latest heartbeat, if any. */
   get beatReport(): SelfReport | undefined {
     return this.reportedAtMs === this.heardAtMs ? this.report : undefined
   }
 
-  /** @param atMs when any node first received the beat */
+  /**
+   * Records a heartbeat and its self-report.
+   * @param atMs When any node first received the heartbeat, in monotonic milliseconds.
+   */
   noteBeat(beat: number, atMs: number, report: SelfReport | undefined): void {
     this.beat = beat
     this.heardAtMs = atMs
     if (report !== undefined) this.noteReport(report)
   }
 
-  /** Of the latest beat. */
+  /** Records the self-report that belongs to the latest heartbeat. */
   noteReport(report: SelfReport): void {
     this.report = report
     this.reportedAtMs = this.heardAtMs
   }
 
-  /** The changes after `since`; undefined when there are none. */
+  /** Returns the changes after `since`, or undefined if there are none. */
   updateSince(since: RecordState | undefined, ageMs: number): OwnerUpdate | undefined {
     const { node_id, cluster_id, instance_id, epoch, version, beat } = this
     const isSameEpoch = since?.epoch === epoch
@@ -312,18 +338,19 @@ function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
   return a.length === b.length && a.every((number, at) => number === b[at])
 }
 
-/** The version number of the `index`-th change of a batch that starts after `version`. */
+/** Returns the version number for the change at `index` in a batch that starts after `version`. */
 export function versionOfChange(version: number, index: number): number {
   return version + 1 + Math.floor(index / CHANGES_PER_VERSION_MAX)
 }
 
 /**
- * Cuts an update into a series of updates that each fit and each continue the previous one. Every
- * piece ends at a version, so a receiver that got only the first ones has an earlier state of the
- * record and requests the rest. A version that does not fit alone is not cut.
+ * Splits an update into consecutive updates that each fit a size limit. Every piece ends at a
+ * version boundary, so a receiver that got only the first pieces holds an earlier state of the
+ * record and requests the rest. The changes of a single version are never split, even if they
+ * exceed the limit.
  *
- * @param sizeOf size of one change or removal in any unit
- * @param sizeMax of one piece, in that unit
+ * @param sizeOf Returns the size of one change or removal, in any unit.
+ * @param sizeMax The maximum size of one piece, in the same unit.
  */
 export function splitOwnerUpdate(
   update: OwnerUpdate,

@@ -1,9 +1,9 @@
 /**
- * Which entries this node accepts into its catalog.
+ * Decides which entries this node accepts into its catalog.
  *
- * Clusters are the trust boundary: an entry of a cluster that is not allowed is never accepted, and
- * removals of its keys are ignored. Function lists concern foreign clusters only; a federation
- * policy does not restrict the own cluster.
+ * Clusters are the trust boundary. An entry of a cluster that is not allowed is never accepted, and
+ * removals of that cluster's keys are ignored. The lists of allowed and blocked functions apply
+ * only to foreign clusters, because a federation policy does not restrict the node's own cluster.
  */
 import type { NameSet } from '../../base/index.ts'
 import type { FunctionEntry } from '../../wire/index.ts'
@@ -19,19 +19,19 @@ export type PolicyRefusal =
 
 export interface CatalogPolicyOptions {
   readonly clusterId: string
-  /** Besides the own cluster. */
+  /** The clusters that are allowed in addition to this node's own. */
   readonly allowedClusters: NameSet | 'any'
-  /** Names of foreign functions; empty = all. */
+  /** The names of the foreign functions that are allowed. An empty set allows all of them. */
   readonly allowedFunctions?: NameSet
   readonly blockedFunctions?: NameSet
   /**
-   * False for an entry of a foreign cluster in a namespace that belongs to others. Call
-   * `Catalog.reviewPolicy` when this changes.
+   * Returns false if a foreign cluster's entry is in a namespace that belongs to other clusters.
+   * Call `Catalog.reviewPolicy` when the result changes.
    */
   readonly allowsNamespace?: (kind: CatalogKind, entry: CatalogEntry) => boolean
   /**
-   * False for a node that is recorded as departed, but not for another process of it, if that is
-   * known.
+   * Returns false for a node that is recorded as departed, unless `instanceId` is known and
+   * identifies a different process of that node.
    */
   readonly allowsNode?: (
     nodeId: string,
@@ -55,7 +55,9 @@ export function createCatalogPolicy(options: CatalogPolicyOptions) {
   const allowsCluster = (clusterId: string): boolean =>
     clusterId === own || allowedClusters === 'any' || allowedClusters.has(clusterId)
 
-  /** Why all entries of a node are refused; undefined when it is accepted. */
+  /**
+   * Returns the reason for refusing all entries of a node, or undefined if the node is accepted.
+   */
   function nodeRefusal(
     nodeId: string,
     clusterId: string,
@@ -70,7 +72,7 @@ export function createCatalogPolicy(options: CatalogPolicyOptions) {
   return {
     allowsCluster,
     nodeRefusal,
-    /** Why an entry is refused; undefined when it is accepted. */
+    /** Returns the reason for refusing an entry, or undefined if the entry is accepted. */
     refusal(kind: CatalogKind, entry: CatalogEntry): PolicyRefusal | undefined {
       const refused = nodeRefusal(entry.node_id, entry.cluster_id)
       if (refused !== undefined || entry.cluster_id === own) return refused

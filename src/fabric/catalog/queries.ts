@@ -1,6 +1,6 @@
 /**
- * Queries of the catalog. Answers contain visible entries that are alive now: an expired one may
- * still be stored until the next pruning.
+ * The catalog's queries. Results contain only entries that are visible and have not expired,
+ * although an expired entry may stay in storage until the next pruning.
  */
 import { parseVersion, satisfies, type Version } from '../../base/index.ts'
 import type {
@@ -79,7 +79,7 @@ export function createCatalogQueries(store: EntryStore) {
   }
 }
 
-// By name
+// Lookups by name
 
 function live<E extends CatalogEntry>(
   store: EntryStore,
@@ -143,7 +143,7 @@ function findNodes(store: EntryStore, query: NodeQuery): NodeEntry[] {
   return found
 }
 
-// Over all records
+// Scans over all records
 
 function isShown(store: EntryStore, record: OwnerRecord, at: number, now: number): boolean {
   return !record.isHiddenAt(at) && store.isLiveIn(record, record.entryAt(at), now)
@@ -207,7 +207,10 @@ function isSubset(wanted: readonly string[], offered: readonly string[]): boolea
   return true
 }
 
-/** There are few different versions, and every call compares some. */
+/**
+ * The size limit of the cache of parsed versions. Caching pays off because there are few distinct
+ * versions and every call compares some of them.
+ */
 const VERSIONS_CACHED_MAX = 4096
 const versions = new Map<string, Version>()
 

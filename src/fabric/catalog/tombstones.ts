@@ -1,10 +1,10 @@
 /**
- * Owners whose records must not come back through other nodes: those that said goodbye, those whose
- * lease ended, and those refused.
+ * Tombstones keep other nodes from bringing back the record of an owner that has departed, whose
+ * lease has expired, or that was refused.
  *
- * Gossip still carries the announcements of a node for a while after it has gone. A tombstone
- * remembers up to which announcement they are ignored; a later one shows that the node lives.
- * Tombstones are bounded in time and number.
+ * Gossip carries a node's announcements for a while after the node has gone. A tombstone records
+ * the last announcement to ignore, and a later announcement shows that the node is alive.
+ * Tombstones are limited in both lifetime and number.
  */
 import { TOMBSTONES_MAX } from './constants.ts'
 
@@ -12,13 +12,13 @@ export type TombstoneReason = 'departed' | 'expired' | 'refused'
 
 export interface Tombstone {
   readonly reason: TombstoneReason
-  /** Unix seconds: announcements with an earlier or equal time are ignored. */
+  /** Announcements dated at or before this time, in Unix seconds, are ignored. */
   readonly departedAt: number
-  /** Epoch of the record that ended; 0 when it had no versions. */
+  /** The epoch of the record that ended, or 0 if the record was unversioned. */
   readonly epoch: number
   readonly version: number
   readonly beat: number
-  /** Monotonic milliseconds at which the tombstone may be dropped. */
+  /** The monotonic time, in milliseconds, after which the tombstone may be dropped. */
   readonly untilMs: number
 }
 
@@ -34,7 +34,7 @@ export function createTombstones() {
       if (stones.size >= TOMBSTONES_MAX) stones.delete(stones.keys().next().value as string)
       stones.set(nodeId, stone)
     },
-    /** A tombstone that still counts. */
+    /** Returns a node's tombstone, unless it has expired. */
     get(nodeId: string, nowMs: number): Tombstone | undefined {
       const stone = stones.get(nodeId)
       return stone === undefined || nowMs > stone.untilMs ? undefined : stone
@@ -42,7 +42,7 @@ export function createTombstones() {
     delete(nodeId: string): void {
       stones.delete(nodeId)
     },
-    /** Drops those that have expired. */
+    /** Drops the tombstones that have expired. */
     prune(nowMs: number): void {
       for (const [nodeId, stone] of stones) if (nowMs > stone.untilMs) stones.delete(nodeId)
     },
@@ -50,9 +50,10 @@ export function createTombstones() {
 }
 
 /**
- * Whether a tombstone covers a versioned record. After a goodbye, only a later epoch counts: a
- * departed process does not return. After the end of a lease, a later beat counts too: its beats
- * may only have been lost. A refused record is accepted for a new check when it changes.
+ * Returns true if a tombstone still applies to this state of a versioned record. After a departure,
+ * only a later epoch overrides the tombstone, because a departed process does not return. After a
+ * lease has expired, a later heartbeat overrides it too, because the earlier heartbeats may simply
+ * have been lost. A refused record is checked again when its version changes.
  */
 export function covers(
   stone: Tombstone,

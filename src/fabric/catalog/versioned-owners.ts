@@ -1,9 +1,9 @@
 /**
- * Records with versions, as nodes that sync exchange them: an epoch for each process, a version for
- * each change, a beat for each sign of life.
+ * Applies the versioned records that nodes exchange through sync. A record has an epoch for each
+ * process, a version for each change, and a counter for each heartbeat.
  *
- * The latest state counts. A record lives as long as its lease, measured by this node's own
- * monotonic clock from its latest beat.
+ * The latest state wins. A record lives until its lease expires. The lease runs from the latest
+ * heartbeat and is measured on this node's own monotonic clock.
  */
 import type { SelfReport } from '../../wire/index.ts'
 import type { StampVerdict } from './catalog-api.ts'
@@ -13,17 +13,17 @@ import { keyText, sameContent } from './kinds.ts'
 import { OwnerRecord, type OwnerStamp, type OwnerUpdate } from './owner-record.ts'
 import { covers, type Tombstone } from './tombstones.ts'
 
-/** How an update continues the record that is here. */
+/** How an update relates to the stored record. */
 interface Continuation {
-  /** The node is new here, or has a new process. */
+  /** True if the node had no versioned record here, or has started a new process. */
   readonly isFirst: boolean
-  /** The update begins a whole record, which replaces what is here. */
+  /** True if the update is the start of a whole record, which replaces the stored one. */
   readonly isReset: boolean
-  /** The version that is here; 0 for the first one. */
+  /** The stored version, or 0 if `isFirst` is true. */
   readonly held: number
 }
 
-/** Accepts a whole record, or its changes since a version that is held here. */
+/** Applies a whole record, or its changes since a version that this node holds. */
 export function applyOwner(store: EntryStore, update: OwnerUpdate, source: ChangeSource): Applied {
   const batch = store.begin(source, store.env.clock.wall())
   const unchanged = (reason: CatalogRefusal): Applied => {
@@ -58,7 +58,11 @@ export function applyOwner(store: EntryStore, update: OwnerUpdate, source: Chang
   return store.finish(batch, false, true)
 }
 
-/** @returns a reason when the update is of no use here. Its beat counts all the same. */
+/**
+ * Determines how an update continues the stored record.
+ * @returns The continuation, or a refusal reason if the update cannot be applied. The update's
+ *   heartbeat may be recorded even then.
+ */
 function continuationOf(
   store: EntryStore,
   update: OwnerUpdate,
@@ -125,7 +129,7 @@ function putEntries(
       continue
     }
     const at = record.find(kind, entry)
-    // Unchanged since the version that is here: the very same entry.
+    // An entry with the same version as the stored one is unchanged.
     if (at >= 0 && !isFirst && record.versionAt(at) === version) continue
     store.put(batch, record, kind, entry, version)
   }
@@ -138,8 +142,8 @@ function leaseOf({ ttlSeconds }: EntryStore, { entries }: OwnerUpdate): number {
 }
 
 /**
- * Remembers a refused record, so that it is not requested again until it changes or a while has
- * passed.
+ * Leaves a tombstone for a refused record, so that it is not requested again until it changes or
+ * one catalog TTL has passed.
  */
 function buryRefused(
   store: EntryStore,
@@ -158,7 +162,7 @@ function buryRefused(
   return applied
 }
 
-/** Removes the entries that a whole record does not contain. */
+/** Removes the stored entries that are missing from a whole-record update. */
 function keepOnly(store: EntryStore, batch: Batch, record: OwnerRecord, update: OwnerUpdate): void {
   if (record.size === 0) return
   const kept = new Set<string>()
@@ -169,8 +173,8 @@ function keepOnly(store: EntryStore, batch: Batch, record: OwnerRecord, update: 
 }
 
 /**
- * True when the beat was new and renewed the lease.
- * @param heardAgeMs since any node first received it
+ * Records a node's heartbeat. Returns true if the heartbeat was new and renewed the lease.
+ * @param heardAgeMs The time since any node first received the heartbeat.
  */
 export function heardBeat(
   store: EntryStore,
@@ -190,7 +194,8 @@ export function heardBeat(
   )
     return false
   if (beat === record.beat) {
-    // An older node on the way passed the beat on without it.
+    // This heartbeat may first have arrived through a node of an older release, which drops the
+    // report.
     if (report !== undefined && record.beatReport === undefined) record.noteReport(report)
     return false
   }
@@ -204,8 +209,8 @@ export function heardBeat(
 }
 
 /**
- * Raises the own epoch when another node holds a record of this node that this process did not
- * write.
+ * Raises this node's epoch if another node holds a record of this node that the current process did
+ * not write.
  */
 function refuteUpdate(store: EntryStore, update: OwnerUpdate): boolean {
   const { own } = store
@@ -247,8 +252,9 @@ function raiseEpoch(store: EntryStore, above: number): void {
 }
 
 /**
- * What to do with a stamp that another node sent.
- * @param stampAgeMs since any node first received its beat
+ * Compares a stamp from another node with the state held here, so that the caller can decide how to
+ * respond.
+ * @param stampAgeMs The time since any node first received the stamp's heartbeat.
  */
 export function judge(store: EntryStore, stamp: OwnerStamp, stampAgeMs: number): StampVerdict {
   if (stamp.node_id === store.nodeId) return refute(store, stamp) ? 'stale' : 'known'
@@ -270,8 +276,8 @@ function compareWith(record: OwnerRecord, { beat, epoch, version }: OwnerStamp):
 }
 
 /**
- * The latest state, here, of the owner of a stamp, ended or not: the answer to a node that holds
- * another one.
+ * Returns this node's latest stamp for the same owner, even if the owner's record has ended. It is
+ * the reply to a node that holds a different stamp.
  */
 export function counterStamp(store: EntryStore, stamp: OwnerStamp): OwnerStamp | undefined {
   const record = store.owners.get(stamp.node_id)

@@ -1,11 +1,11 @@
 /**
- * The nodes that could be dialed: the configured peers, the nodes of the directory, those that
- * vanished without a goodbye, and those that a directory outside the fabric lists. If one is left
- * out, there is a typed reason.
+ * Collects the nodes that could be dialed: the configured peers, the nodes in the peer directory,
+ * nodes that vanished without a goodbye, and nodes listed by an external registry. Every node that
+ * is skipped has a typed reason.
  *
- * A configured peer may have another name than its node id (a host name, another interface). Once
- * its id is known, the two are one candidate and share one link. A name that leads back to this
- * node is never a candidate again.
+ * A configured peer's URL may differ from its node id, for example by using a host name or another
+ * interface. Once the id is known, the two count as one candidate and share one link. A URL that
+ * turns out to lead back to this node is never a candidate again.
  */
 import type { Clock } from '../../base/index.ts'
 import { compareCodePoints, type NodeEntry } from '../../wire/index.ts'
@@ -15,11 +15,11 @@ import { dialUrlOf } from './dial-url.ts'
 export type CandidateSource = 'seed' | 'directory' | 'lost' | 'found'
 
 export interface Candidate {
-  /** For a configured peer whose id is not known yet: the configured url. */
+  /** The node id, or the configured URL for a configured peer whose id is not known yet. */
   readonly nodeId: string
   readonly dialUrl: string
   readonly source: CandidateSource
-  /** Undefined while unknown. */
+  /** The node's cluster, or undefined while it is unknown. */
   readonly clusterId: string | undefined
 }
 
@@ -27,28 +27,31 @@ export type SkipReason = 'own_node' | 'departed' | 'foreign_cluster'
 
 export interface Skipped extends Candidate {
   readonly reason: SkipReason
-  /** Details of the reason, such as the rule that decided; may be empty. */
+  /** Details of the reason, such as the rule that applied. May be empty. */
   readonly detail: string
 }
 
 export interface CandidateSet {
-  /** Seeds first. Each node once. */
+  /** The regular candidates, with configured peers first. Each node appears once. */
   readonly candidates: readonly Candidate[]
-  /** Vanished nodes: dialed now and then, but not counted for the fabric's size. */
+  /**
+   * Nodes that vanished. They are dialed occasionally, but do not count towards the size of the
+   * fabric.
+   */
   readonly lost: readonly Candidate[]
   /**
-   * Found outside the fabric, and not in the directory yet, or of another cluster; not counted
-   * either.
+   * Nodes listed by an external registry that are not in the peer directory yet, or that belong to
+   * another cluster. They do not count towards the size of the fabric.
    */
   readonly found: readonly Candidate[]
   readonly skipped: readonly Skipped[]
 }
 
-/** The facts by which candidates are judged. */
+/** The information needed to evaluate candidates. */
 export interface CandidateFacts {
   /**
-   * The node id for a url; this node's own if the url led back to it; the url itself while the id
-   * is unknown.
+   * Returns the node id behind a URL, which is this node's own id if the URL led back here. Returns
+   * the URL itself while the id is unknown.
    */
   resolve(url: string): string
   nodes(): Iterable<NodeFacts>
@@ -61,7 +64,7 @@ export interface CandidateFacts {
 
 export interface CandidatesOptions {
   readonly nodeId: string
-  /** The configured urls. */
+  /** The URLs of the configured peers. */
   readonly seeds: readonly string[]
   readonly onLost?: (nodeId: string) => void
 }
@@ -72,7 +75,10 @@ interface Known {
   readonly dialUrl: string
   readonly clusterId: string
   readonly candidate: Candidate
-  /** The source of this result: while it is the same, the result is too. */
+  /**
+   * The directory entry that the other fields were derived from. They are reused for as long as the
+   * entry is the same object.
+   */
   readonly facts: NodeFacts
 }
 
@@ -87,7 +93,7 @@ function knownBy(facts: NodeFacts): Known {
   }
 }
 
-/** What became of the nodes considered so far in a round. */
+/** The nodes chosen and skipped so far in a round. */
 interface Considered {
   readonly chosen: Map<string, Candidate>
   readonly skipped: Map<string, Skipped>
@@ -100,11 +106,11 @@ export class Candidates {
   readonly #seedUrls: readonly string[]
   readonly #onLost: ((nodeId: string) => void) | undefined
   /**
-   * The directory as of the last round. A node that is missing from the next one, and sent no
-   * goodbye, is lost.
+   * The directory as of the last round. A node that is missing in the next round and sent no
+   * goodbye is considered lost.
    */
   #known = new Map<string, Known>()
-  /** In the order they were lost. */
+  /** The lost nodes, in the order in which they were lost. */
   readonly #lost = new Map<string, Known & { readonly expiresAtMs: number }>()
   #foundUrls: readonly string[] = []
   #lostTotal = 0
@@ -118,7 +124,7 @@ export class Candidates {
     this.#onLost = onLost
   }
 
-  /** Call this every round. */
+  /** Builds the current set of candidates. Call it in every round. */
   compile(): CandidateSet {
     const facts = this.#facts
     const present = this.#readDirectory()
@@ -128,13 +134,13 @@ export class Candidates {
       const nodeId = facts.resolve(url)
       const clusterId = present.get(nodeId)?.clusterId
       const candidate: Candidate = { nodeId, dialUrl: url, source: 'seed', clusterId }
-      // Under its alias, so that operators find the configured url.
+      // Record the entry under the configured URL, which is what operators look for.
       if (nodeId === this.#self)
         skipped.set(url, { ...candidate, nodeId: url, reason: 'own_node', detail: '' })
       else this.#consider(candidate, considered)
     }
     for (const [nodeId, { candidate }] of present) {
-      // The url of an earlier life of this node.
+      // This id is a URL that an earlier process of this node used.
       if (facts.resolve(nodeId) === this.#self)
         skipped.set(nodeId, { ...candidate, reason: 'own_node', detail: '' })
       else this.#consider(candidate, considered)
@@ -151,7 +157,7 @@ export class Candidates {
     }
   }
 
-  /** Where to dial a node that may not be a candidate. */
+  /** Returns the URL at which to dial a node, even if the node is not a candidate. */
   dialUrlOf(nodeId: string): string {
     return (
       this.#known.get(nodeId)?.dialUrl ??
@@ -166,8 +172,8 @@ export class Candidates {
   }
 
   /**
-   * Replaces the list of urls that were found outside the fabric.
-   * @returns whether there are new ones
+   * Replaces the list of URLs found in external registries.
+   * @returns True if the list contains new URLs.
    */
   seek(urls: readonly string[]): boolean {
     const before = new Set(this.#foundUrls)
@@ -175,7 +181,7 @@ export class Candidates {
     return this.#foundUrls.some((url) => !before.has(url))
   }
 
-  /** The node left with a goodbye: it is not dialed. */
+  /** Forgets a node that left with a goodbye, so that it is not dialed. */
   left(nodeId: string): void {
     this.#known.delete(nodeId)
     this.#lost.delete(nodeId)
@@ -208,8 +214,8 @@ export class Candidates {
       skipped.set(nodeId, { ...candidate, reason: 'departed', detail: '' })
       return
     }
-    // A configured peer is dialed whatever the federation's rules, which apply when it has
-    // identified itself.
+    // A configured peer is dialed regardless of the federation rules. They are applied once the
+    // peer has identified itself.
     const decision =
       clusterId === undefined || source === 'seed'
         ? undefined
@@ -220,8 +226,9 @@ export class Candidates {
   }
 
   /**
-   * As with configured peers, the federation's rules apply when a node has identified itself: until
-   * then, nobody knows its cluster.
+   * Returns the candidates found in external registries. As with configured peers, the federation
+   * rules are applied only once a node has identified itself, because its cluster is unknown until
+   * then.
    */
   #foundOutside(
     present: ReadonlyMap<string, Known>,
@@ -245,7 +252,10 @@ export class Candidates {
     return found
   }
 
-  /** Configured peers stay candidates as they are. */
+  /**
+   * Marks the nodes that disappeared from the directory as lost. Configured peers are exempt,
+   * because they remain candidates anyway.
+   */
   #noteVanished(present: Map<string, Known>): void {
     const seedIds = new Set(this.#seedUrls.map((url) => this.#facts.resolve(url)))
     const expiresAtMs = this.#clock.monotonic() + 1000 * LOST_KEPT_SECONDS

@@ -1,8 +1,8 @@
 /**
- * One connection, tried several times: each attempt waits longer than the one before, with doubling
- * pauses between them.
+ * Opens one connection with retries. Each attempt has a longer timeout than the previous one, and
+ * the pause between attempts doubles.
  *
- * Every attempt is a line on the diagnostic channel of connections.
+ * Every attempt writes a line to the `connection` diagnostic channel.
  */
 import { type Env, pause } from '../../base/index.ts'
 import { type Diagnostics, logOncePer, restOfLine, seconds, word } from '../../telemetry/index.ts'
@@ -15,22 +15,24 @@ export interface ConnectorDeps {
   readonly env: Pick<Env, 'clock' | 'timers' | 'log'>
   readonly diagnostics: Pick<Diagnostics, 'enabled' | 'line'>
   /**
-   * Opens one connection within `timeoutMs`; rejects otherwise, and at once when `signal` aborts.
+   * Makes one connection attempt. Rejects if it does not succeed within `timeoutMs`, and
+   * immediately when `signal` aborts.
    */
   dialOnce(url: string, timeoutMs: number, signal: AbortSignal): Promise<Connection>
   /**
-   * Open file descriptors of the process and how many it may have; undefined where that can not be
-   * known.
+   * Returns the number of file descriptors that the process has open and its limit, or undefined if
+   * the platform does not provide them.
    */
   descriptors?(): { readonly used: number; readonly limit: number } | undefined
 }
 
 /**
- * Opens a connection.
- * @param failed an attempt has failed: with one that does not answer, all of them can take minutes
- * @throws TransportConnectionError `Failed to connect to <url> after <n> attempts.`, with the last
- *   attempt's error as its cause
- * @throws DOMException `AbortError` when `signal` aborts
+ * Opens a connection, with retries.
+ * @param failed Called after each failed attempt. If the peer does not respond, all attempts
+ *   together can take minutes.
+ * @throws {TransportConnectionError} If every attempt fails. The message is `Failed to connect to
+ *   <url> after <n> attempts.`, and the cause is the last attempt's error.
+ * @throws {DOMException} An `AbortError` if `signal` aborts.
  */
 export type Connector = (
   url: string,

@@ -1,82 +1,93 @@
 /**
- * Numbers of dialing, each with its unit and reason. What an operator may change is an option;
- * these are not.
+ * Constants for dialing, each with its unit and reason. They are not configurable; anything that an
+ * operator may change is an option instead.
  */
 
 /**
- * Up to this many candidates every node links to every other; beyond, it keeps a bounded number of
- * links.
+ * Up to this many candidates, every node links to every other node. Beyond it, each node keeps a
+ * bounded number of links.
  */
 export const FULL_MESH_CANDIDATES_MAX = 20
 
 /**
- * For at least this long after the start, dials of configured peers are patient, s: nodes of a
- * cluster start together.
+ * The minimum time after startup, in seconds, during which configured peers are dialed with more
+ * retries and longer timeouts, because the nodes of a cluster start together.
  */
 export const BOOTSTRAP_SECONDS_MIN = 2.5
 /**
- * Configured peers dialed at once at the start. One after the other would let a dead one hold up
- * the rest for minutes.
+ * The number of configured peers dialed concurrently at startup. If they were dialed in sequence,
+ * one dead peer could delay the rest for minutes.
  */
 export const STARTUP_PARALLELISM = 4
 
 /**
- * Bounds of the pause before a node dials those it just learned of, s: for one without links, and
- * for one with all of them.
+ * The bounds, in seconds, of the pause before a node dials newly discovered nodes. The minimum
+ * applies to a node without links, and the maximum to a fully linked node.
  */
 export const JOINING_PAUSE_SECONDS_MIN = 0.05
 export const JOINING_PAUSE_SECONDS_MAX = 0.5
 /**
- * After a round that found all links in place, so many rounds do not look again unless something
- * has changed.
+ * After a round finds all links in place, this many rounds skip the check unless something changes.
  */
 export const ROUNDS_SPARED_MAX = 3
 /**
- * Longest back-off from a configured peer that can not be reached, s: it is to be linked within a
- * second of its start.
+ * The longest back-off, in seconds, for an unreachable configured peer. The aim is to link to the
+ * peer within a second of its start.
  */
 export const SEED_BACKOFF_SECONDS_MAX = 0.6
 
 /**
- * A node that vanished without a goodbye stays a candidate this long, s, so that the halves of a
- * long partition find each other.
+ * How long a node that vanished without a goodbye remains a candidate, in seconds. This lets the
+ * two sides of a long partition find each other again.
  */
 export const LOST_KEPT_SECONDS = 3_600
-/** Least time between two dials of such a node, s. */
+/** The minimum time between two dials of a vanished node, in seconds. */
 export const LOST_BACKOFF_SECONDS_MIN = 30
-/** Such nodes remembered at once; the one lost first is forgotten first. */
+/** The maximum number of vanished nodes that are remembered. The oldest is forgotten first. */
 export const LOST_MAX = 1_000
-/** Dials of such nodes per round: a single success brings the knowledge of all others. */
+/**
+ * The number of vanished nodes dialed per round. A few suffice, because one successful dial leads
+ * to the discovery of all the others.
+ */
 export const LOST_DIALS_PER_ROUND = 2
 
-/** Longest pause between rounds of a node without links that has found others, s. */
+/**
+ * The longest pause between rounds, in seconds, for a node that has no links but has found other
+ * nodes in an external registry.
+ */
 export const ALONE_ROUND_SECONDS = 1
-/** Dials per round of nodes that were found outside the fabric. */
+/** The number of nodes from external registries that are dialed per round. */
 export const FOUND_DIALS_PER_ROUND = 4
 /**
- * Links that a node wants to another cluster whose nodes were found that way: the rest of the
- * cluster is behind them.
+ * The number of links that a node wants to another cluster found in an external registry. The rest
+ * of that cluster is reachable through those links.
  */
 export const FOUND_PER_CLUSTER_MAX = 2
 
-/** A refusal usually lasts: the back-off after it is this many times that of a failed dial. */
+/**
+ * The back-off after a refusal is this many times the back-off after a failed dial, because a
+ * refusal usually persists.
+ */
 export const REFUSAL_BACKOFF_FACTOR = 4
-/** Bounds of the back-off after a refusal, s. */
+/** The bounds of the back-off after a refusal, in seconds. */
 export const REFUSAL_BACKOFF_SECONDS_MIN = 5
 export const REFUSAL_BACKOFF_SECONDS_MAX = 300
 
 /**
- * After a failed dial, requests may cause another dial of the same node only after this time, s;
- * until then they fail at once.
+ * How long after a failed dial a request may trigger another dial of the same node, in seconds.
+ * Until then, such requests fail immediately.
  */
 export const ON_DEMAND_PAUSE_SECONDS = 1
 
-/** Most nodes whose dials are remembered: all candidates, and some that requests needed. */
+/**
+ * The maximum number of nodes whose dial history is remembered. It covers all candidates plus some
+ * nodes that were dialed for requests.
+ */
 export const DIAL_STATES_MAX = 12_000
 
 /**
- * The wait before a dial while the process is short of file descriptors, ms, and the share in use
- * that counts as short.
+ * How long a dial is delayed while the process is short of file descriptors, in milliseconds, and
+ * the fraction of descriptors in use above which it counts as short.
  */
 export const DESCRIPTORS_SHORT_PAUSE_MS = 500
 export const DESCRIPTORS_SHORT_RATIO = 0.8

@@ -1,7 +1,7 @@
 /**
- * How long a peer is not dialed after failed dials. The delay doubles with each failure up to a
- * ceiling. The jitter that spreads the dials of many nodes is derived from the url, so the same
- * fabric behaves the same way twice.
+ * Computes how long to wait before dialing a peer again after failed dials. The delay doubles with
+ * each failure, up to a cap. Jitter spreads out the dials of many nodes. It is derived from the
+ * URL, so that a fabric behaves the same way on every run.
  */
 import {
   LOST_BACKOFF_SECONDS_MIN,
@@ -29,7 +29,10 @@ export function backoffBounds(mesh: Mesh, gossipIntervalSeconds: number): Backof
   }
 }
 
-/** For a configured peer that was never reached: without it, a node may be alone. */
+/**
+ * Returns shorter bounds for a configured peer that has never been reached, because this node may
+ * be isolated without that peer.
+ */
 export function unreachedSeedBounds(
   bounds: BackoffBounds,
   gossipIntervalSeconds: number,
@@ -40,7 +43,10 @@ export function unreachedSeedBounds(
   }
 }
 
-/** @param failures failed dials in a row, at least 1 */
+/**
+ * Returns the back-off after a failed dial, in seconds.
+ * @param failures The number of consecutive failed dials, at least 1.
+ */
 export function failureDelaySeconds(
   failures: number,
   { baseSeconds, capSeconds }: BackoffBounds,
@@ -49,7 +55,10 @@ export function failureDelaySeconds(
   return Math.min(capSeconds, baseSeconds * 2 ** (failures - 1)) * (1 + Math.min(spread, 0.25))
 }
 
-/** After a refusal: another dial helps only when a setting is changed, or a process restarted. */
+/**
+ * Returns the back-off after a refusal, in seconds. It is long, because another dial can succeed
+ * only after a setting has changed or a process has restarted.
+ */
 export function refusalDelaySeconds(
   refusals: number,
   { baseSeconds }: BackoffBounds,
@@ -63,12 +72,15 @@ export function refusalDelaySeconds(
   )
 }
 
-/** For a vanished node, which returns only with a repaired network. */
+/**
+ * Returns the back-off for a vanished node, in seconds. It is long, because such a node returns
+ * only once the network is repaired.
+ */
 export function lostDelaySeconds(delaySeconds: number, spread: number): number {
   return Math.max(delaySeconds, LOST_BACKOFF_SECONDS_MIN * (1 + Math.min(spread, 0.25)))
 }
 
-/** From 0 to just below 0.25. */
+/** Returns a deterministic jitter fraction for a URL, from 0 to just below 0.25. */
 export function urlSpread(url: string): number {
   let sum = 0
   for (const character of url) sum += character.codePointAt(0) as number

@@ -1,15 +1,15 @@
 /**
- * Keeps this node linked: dials the configured peers at the start, then checks in rounds which
- * links are missing.
+ * Keeps this node linked to the fabric. It dials the configured peers at startup, and then checks
+ * in rounds which links are missing.
  *
  *     const dialing = new Dialing(deps, options)
- *     await dialing.start()              // the configured peers have been tried
- *     dialing.explain()                  // why each candidate is linked, waiting, or left out
- *     dialing.stop()                     // no dial begins, or succeeds, after it
+ *     await dialing.start()  // the configured peers have been tried
+ *     dialing.explain()      // why each candidate is linked, waiting, or skipped
+ *     dialing.stop()         // no dial starts or succeeds after this
  *
- * A round does not wait for dials that take longer than the pause until the next one: they
- * continue, and count as running dials. So a peer that never answers delays neither the others nor
- * the status that every round sends.
+ * A round does not wait for dials that take longer than the pause until the next round. Those dials
+ * continue and count as in progress. A peer that never responds therefore delays neither the other
+ * dials nor the status message that every round sends.
  */
 import {
   type Cancel,
@@ -58,7 +58,7 @@ import {
 } from './mesh-size.ts'
 import { createRoundTimer, type RoundTimer } from './round-timer.ts'
 
-/** The peers of this node, as far as dialing uses them. */
+/** The part of `Peers` that dialing uses. */
 export interface DialingPeers
   extends DialedPeers,
     Pick<Peers, 'broadcastStatus' | 'linkKinds' | 'resolve'> {
@@ -80,13 +80,13 @@ export interface DialingOptions {
   readonly nodeId: string
   readonly name: string
   readonly gossipIntervalSeconds: number
-  /** Configured peers. */
+  /** The URLs of the configured peers. */
   readonly peers: readonly string[]
-  /** One further peer, dialed after them. */
+  /** The URL of one additional peer, which is dialed after those in `peers`. */
   readonly connect?: string
 }
 
-/** The numbers of one round, for diagnostics and snapshot. */
+/** The statistics of one round, for diagnostics and the snapshot. */
 type Round = { readonly [K in keyof typeof NO_ROUND]: number }
 
 const NO_ROUND = {
@@ -105,14 +105,14 @@ const NO_ROUND = {
   interval_seconds: 0,
 }
 
-/** The links of the candidates, as a round finds them. */
+/** The state of the candidates' links at the start of a round. */
 interface Survey {
   readonly targets: number
   readonly connected: number
   readonly inDirectory: number
-  /** How many have functions in the catalog. */
+  /** The number of candidates that have functions in the catalog. */
   readonly owning: number
-  /** Without a link, and to be dialed now. */
+  /** The candidates that have no link and may be dialed now. */
   readonly due: readonly Candidate[]
 }
 
@@ -134,29 +134,38 @@ export class Dialing {
   readonly #candidates: Candidates
   readonly #states: DialStates
   readonly #dialer: Dialer
-  /** Why each candidate is linked, waits, or is left out. */
+  /** Records why each candidate is linked, waiting or skipped. */
   readonly #verdicts: Verdicts
   readonly #spreads = new Map<string, number>()
 
   readonly #stopping = new AbortController()
   readonly #roundTimer: RoundTimer
   #hasStarted = false
-  /** No dial begins: an operator has detached this node. */
+  /** True while an operator has detached this node. No new dial starts in that state. */
   #isPaused = false
   #isInRounds = false
-  /** Until then, dials of configured peers are patient: nodes of a cluster start together. */
+  /**
+   * The end of the bootstrap period, in monotonic milliseconds. Until then, configured peers are
+   * dialed with more retries and longer timeouts, because the nodes of a cluster start together.
+   */
   #bootstrapEndMs = 0
   #cancelSeeds: Cancel = () => {}
 
   #roundsTotal = 0
   #mesh: Mesh
   #last: Round
-  /** All links are in place, as far as the last look shows and what happened since. */
+  /** True if the last full round found all links in place and nothing has changed since. */
   #isCalm = false
   #roundsSpared = 0
-  /** Dials that are still running, also those of earlier rounds. */
+  /**
+   * The number of dials that rounds have started and that are still in progress, including those of
+   * earlier rounds.
+   */
   #roundDials = 0
-  /** The same of nodes that do not count for the size of the fabric. */
+  /**
+   * The number of dials in progress to lost and externally found nodes, which do not count towards
+   * the size of the fabric.
+   */
   #outsideDials = 0
   #loopLineMs = Number.NEGATIVE_INFINITY
   #discoveryLineMs = Number.NEGATIVE_INFINITY
@@ -203,8 +212,8 @@ export class Dialing {
   }
 
   /**
-   * Dials the configured peers, then begins the rounds. Resolves after those dials, or after a few
-   * seconds; never rejects.
+   * Dials the configured peers, then starts the rounds. Resolves when those dials finish or after a
+   * few seconds, whichever comes first. Never rejects.
    */
   async start(): Promise<void> {
     if (this.#hasStarted || this.#stopping.signal.aborted) return
@@ -216,7 +225,7 @@ export class Dialing {
     }
     this.#verdicts.endRound()
     const bootstrapSeconds = Math.max(BOOTSTRAP_SECONDS_MIN, this.#options.gossipIntervalSeconds)
-    // A configured peer that does not answer may take minutes to fail: the others do not wait for
+    // An unresponsive configured peer may take minutes to fail, so limit how long startup waits for
     // it.
     await this.#atMost(this.#dialSeeds(), bootstrapSeconds)
     this.#bootstrapEndMs = this.#deps.env.clock.monotonic() + 1000 * bootstrapSeconds
@@ -224,7 +233,7 @@ export class Dialing {
     this.#lookForSeeds()
   }
 
-  /** Stops at once, for good. */
+  /** Stops dialing immediately and permanently. */
   stop(): void {
     this.#stopping.abort()
     this.#cancelSeeds()
@@ -232,13 +241,16 @@ export class Dialing {
     this.#dialer.stop()
   }
 
-  /** Begins no dial until {@link resume}. */
+  /** Prevents new dials until {@link resume} is called. */
   pause(): void {
     this.#isPaused = true
     this.#cancelSeeds()
   }
 
-  /** Dials configured peers and all others that were linked, whatever became of earlier dials. */
+  /**
+   * Resumes dialing the configured peers and all previously linked nodes, discarding the back-off
+   * from earlier dials.
+   */
   resume(): void {
     this.#isPaused = false
     this.#isCalm = false
@@ -248,7 +260,8 @@ export class Dialing {
   }
 
   /**
-   * Links a node that a request needs; resolves at once when it is linked already. Never rejects.
+   * Links to a node on demand, because a request needs it. Resolves immediately if the node is
+   * already linked. Never rejects.
    */
   dial(nodeId: string, context: DialContext): Promise<DialOutcome> {
     if (this.#stopping.signal.aborted) return Promise.resolve({ kind: 'stopped' })
@@ -269,7 +282,10 @@ export class Dialing {
     return this.#dialer.dial({ nodeId, dialUrl, source }, context, this.#mesh)
   }
 
-  /** Call this when the last link to a node ended: a configured peer is dialed again soon. */
+  /**
+   * Call this when the last link to a node has closed. If the node is a configured peer, it is
+   * dialed again soon.
+   */
   linkLost(nodeId: string): void {
     this.#isCalm = false
     if (!this.#candidates.isSeed(nodeId)) return
@@ -278,8 +294,8 @@ export class Dialing {
   }
 
   /**
-   * Call this when nodes entered the directory: if this one wants more links, its next round comes
-   * soon.
+   * Call this when nodes have been added to the directory. If this node wants more links, its next
+   * round is brought forward.
    */
   learned(nodeIds: Iterable<string>): void {
     this.#isCalm = false
@@ -293,8 +309,8 @@ export class Dialing {
   }
 
   /**
-   * Takes the urls of nodes that were found outside the fabric, all of them each time. They are
-   * dialed soon, and no link ends when one is missing.
+   * Sets the complete list of URLs found in external registries. New URLs are dialed soon. Removing
+   * a URL from the list does not close its link.
    */
   seek(urls: readonly string[]): void {
     this.#isCalm = false
@@ -302,8 +318,8 @@ export class Dialing {
   }
 
   /**
-   * Call this when a node said goodbye, or was removed as if it had: it is not dialed, and starts
-   * without history if it returns.
+   * Call this when a node has said goodbye, or was removed as if it had. The node is no longer
+   * dialed, and has no dial history if it returns.
    */
   left(nodeId: string): void {
     this.#isCalm = false
@@ -326,7 +342,7 @@ export class Dialing {
     return {
       ...this.#last,
       rounds_total: this.#roundsTotal,
-      /** Candidates by the reason why they are not dialed. */
+      /** The number of candidates for each reason why they are not being dialed. */
       reasons: this.#verdicts.counts(),
       states: this.#states.snapshot(),
       dialer: this.#dialer.snapshot(),
@@ -334,7 +350,7 @@ export class Dialing {
     }
   }
 
-  // Rounds: find out which links are missing, and dial some of those nodes.
+  // Rounds: each one finds out which links are missing and dials some of those nodes.
 
   async #runRounds(): Promise<void> {
     if (this.#isInRounds) return
@@ -353,7 +369,10 @@ export class Dialing {
     }
   }
 
-  /** @returns seconds until the next one */
+  /**
+   * Runs one round.
+   * @returns The number of seconds until the next round.
+   */
   async #round(): Promise<number> {
     if (this.#isPaused) return this.#endRound(this.#last)
     if (this.#isCalm && this.#roundsSpared < ROUNDS_SPARED_MAX) {
@@ -373,7 +392,7 @@ export class Dialing {
     const outside = this.#selectOutside(set)
     this.#verdicts.endRound()
     const interval = this.#intervalSeconds(set, survey, desired)
-    // Many of them may never answer: no candidate waits for that.
+    // Many of these nodes may never respond, so the regular candidates do not wait for their dials.
     for (const candidate of outside) void this.#dialOutside(candidate)
     await this.#dialAll(selected, free, interval)
     if (this.#stopping.signal.aborted) return interval
@@ -455,7 +474,10 @@ export class Dialing {
     return selected
   }
 
-  /** Of candidates that do not count for the size of the fabric. */
+  /**
+   * Selects which lost and externally found nodes to dial. These do not count towards the size of
+   * the fabric.
+   */
   #selectOutside({ found, lost }: CandidateSet): Candidate[] {
     const due = [
       ...this.#dueOutside(found).slice(0, FOUND_DIALS_PER_ROUND),
@@ -485,8 +507,9 @@ export class Dialing {
   }
 
   /**
-   * With all links in place, a round only looks for those that were lost unnoticed. A node without
-   * any looks for those that start after it.
+   * Returns the pause until the next round. When all links are in place, rounds are less frequent,
+   * because they only detect links that were lost unnoticed. A node without any links checks more
+   * often, to find nodes that start after it.
    */
   #intervalSeconds(
     { found }: CandidateSet,
@@ -525,7 +548,7 @@ export class Dialing {
     }
   }
 
-  /** The next round comes soon. */
+  /** Brings the next round forward. */
   #hurry(): void {
     this.#roundTimer.hurry(joiningPauseSeconds(this.#mesh.connectedRatio))
   }
@@ -536,18 +559,19 @@ export class Dialing {
     for (const nodeId of this.#spreads.keys()) if (!ids.has(nodeId)) this.#spreads.delete(nodeId)
   }
 
-  // One candidate
+  // State of a single candidate
 
   /**
-   * Whether a candidate needs no dial. In a large fabric any link is enough; in a small one,
-   * reference nodes want one from each side.
+   * Returns the kind of link that makes a dial unnecessary, or undefined if there is none. In a
+   * large fabric any link is enough. In a small one, nodes of the Python implementation expect a
+   * link dialed from each side.
    */
   #linkOf(nodeId: string, anyLink: boolean): 'linked' | 'linked_by_peer' | undefined {
     const { peers } = this.#deps
     const { dialed, accepted } = peers.linkKinds(nodeId)
     if (dialed) return 'linked'
-    // A peer with this extension serves every role on a link that it dialed, so one link is enough
-    // for the pair.
+    // A peer with the `roles/1` extension serves every role on a link that it dialed, so one link
+    // is enough for the pair.
     return accepted && (anyLink || peers.sender.has(nodeId, 'roles/1'))
       ? 'linked_by_peer'
       : undefined
@@ -560,7 +584,7 @@ export class Dialing {
     return state.refusedBy === undefined ? 'backing_off' : 'refused'
   }
 
-  /** If a node refused and now has a new process, it is dialed again. */
+  /** Allows a node that refused a link to be dialed again once it runs as a new process. */
   #noteInstance(nodeId: string): void {
     if (this.#states.get(nodeId)?.refusedBy !== undefined)
       this.#states.seenInstance(nodeId, this.#deps.peers.instanceOf(nodeId) ?? '')
@@ -573,14 +597,17 @@ export class Dialing {
     else this.#verdicts.update(nodeId, this.#waiting(nodeId) ?? 'awaiting_turn')
   }
 
-  /** Why a request may not cause a dial of this node. */
+  /**
+   * Returns the refusal if a request may not trigger a dial of this node, or undefined if it may.
+   */
   #whyRefused(nodeId: string): DialOutcome | undefined {
     const { catalog, peers } = this.#deps
     if (peers.resolve(nodeId) === this.#self)
       return { kind: 'refused', reason: 'self', error: `${nodeId} is this node` }
     if (peers.departures.isDeparted(nodeId))
       return { kind: 'refused', reason: 'departed', error: `${nodeId} has said goodbye` }
-    // The operator's choice overrides the rules for other candidates.
+    // The operator chose the configured peers, so the federation rules for other candidates do not
+    // apply to them.
     const cluster = this.#candidates.isSeed(nodeId) ? undefined : catalog.node(nodeId)?.cluster_id
     const decision =
       cluster === undefined ? undefined : this.#deps.federationAllows(cluster, nodeId)
@@ -589,7 +616,7 @@ export class Dialing {
     return undefined
   }
 
-  // Dials of a round
+  // Running the dials of a round
 
   async #dialOutside(candidate: Candidate): Promise<void> {
     this.#outsideDials++
@@ -598,8 +625,8 @@ export class Dialing {
   }
 
   /**
-   * Dials with limited parallelism; dials that have not begun after `limitSeconds` wait for the
-   * next round.
+   * Dials with limited concurrency. Dials that have not started after `limitSeconds` are left for
+   * the next round.
    */
   async #dialAll(
     selected: readonly Candidate[],
@@ -618,7 +645,7 @@ export class Dialing {
     isOver = true
   }
 
-  /** Waits for a promise, at most this long. */
+  /** Waits for a promise, but no longer than `limitSeconds`. */
   async #atMost(promise: Promise<unknown>, limitSeconds: number): Promise<void> {
     const settled = new AbortController()
     const { timers } = this.#deps.env
@@ -637,15 +664,15 @@ export class Dialing {
       if (nodeId === this.#self || isDeparted || this.#linkOf(nodeId, false) !== undefined) return
       const context = url === this.#options.connect ? 'startup_connect' : 'startup_seed'
       const { kind } = await this.#dialer.dial(target, context, this.#mesh)
-      // Through one of them it learns of the others.
+      // One linked peer is enough to discover the other nodes, so start the rounds now.
       if (kind === 'linked') void this.#runRounds()
     })
   }
 
   /**
-   * Dials each configured peer that is missing as soon as its back-off has passed: it may start at
-   * any moment, and may be the only way into the fabric. Nothing waits for these dials, and there
-   * is no timer while all are linked.
+   * Dials each unlinked configured peer as soon as its back-off has passed, because the peer may
+   * start at any moment and may be the only way into the fabric. Nothing waits for these dials, and
+   * no timer runs while all configured peers are linked.
    */
   #lookForSeeds(): void {
     this.#cancelSeeds()
@@ -708,8 +735,8 @@ export class Dialing {
   }
 
   /**
-   * Numbers of other nodes that are known: with functions and with a descriptor in the catalog, and
-   * in the directory.
+   * Formats three counts of other nodes for a diagnostic line: those with functions in the catalog,
+   * those with a descriptor in the catalog, and those in the directory.
    */
   #discovered(): string {
     const { catalog, peers } = this.#deps

@@ -1,7 +1,7 @@
 /**
- * The order of dials: configured peers come before others, and peers never reached before those
- * reached earlier. Among equals each node has an order of its own; otherwise all nodes of a fabric
- * would dial the same peer at once.
+ * Decides the order of dials. Configured peers come before others, and peers that were never
+ * reached come before those that were. Each node breaks ties in its own order, because otherwise
+ * all nodes of a fabric would dial the same peer at once.
  */
 import { blake2s } from '@noble/hashes/blake2.js'
 import { compareCodePoints } from '../../wire/index.ts'
@@ -10,15 +10,15 @@ export interface DialRank {
   readonly nodeId: string
   readonly seed: boolean
   readonly everReached: boolean
-  /** Failed dials in a row. */
+  /** The number of consecutive failed dials. */
   readonly failures: number
-  /** Monotonic ms; -Infinity: never. */
+  /** The time of the last attempt in monotonic milliseconds, or -Infinity if there was none. */
   readonly lastAttemptMs: number
-  /** Of {@link peerSpread}. */
+  /** The tie-breaker computed by {@link peerSpread}. */
   readonly spread: number
 }
 
-/** Sorts due candidates by the order in which to dial them. */
+/** Returns a comparator that sorts due candidates into the order in which to dial them. */
 export function byDialPriority(connectedRatio: number): (a: DialRank, b: DialRank) => number {
   const newcomersFirst = connectedRatio < 0.7
   return (a, b) =>
@@ -35,16 +35,18 @@ function standing({ seed, everReached }: DialRank): number {
   return everReached ? 1 : 0
 }
 
-/** Not a subtraction: the difference of infinities is NaN. */
+/** Compares two numbers without subtracting, because the difference of two infinities is NaN. */
 function order(a: number, b: number): number {
   if (a === b) return 0
   return a < b ? -1 : 1
 }
 
-/** The position of a peer among equals for this node, 0 to 1: a BLAKE2s hash of both ids. */
+/**
+ * Returns this node's tie-breaker for a peer, from 0 to 1. It is a BLAKE2s hash of both node ids.
+ */
 export function peerSpread(localNodeId: string, peerNodeId: string): number {
-  // The length is a parameter of the hash: a short digest is not the beginning of a longer one, and
-  // OpenSSL has the longest only.
+  // The digest length is a parameter of BLAKE2s, so a short digest is not a prefix of a longer one.
+  // OpenSSL offers only the full length and cannot be used here.
   const digest = blake2s(new TextEncoder().encode(`${localNodeId}|${peerNodeId}`), { dkLen: 8 })
   return Number(new DataView(digest.buffer, digest.byteOffset, 8).getBigUint64(0)) / (2 ** 64 - 1)
 }

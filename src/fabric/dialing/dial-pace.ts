@@ -1,16 +1,19 @@
-/** How many dials run at once, how many a round may make, and when the next round comes. */
+/**
+ * Computes how many dials run concurrently, how many a round may start, and when the next round
+ * begins.
+ */
 import { JOINING_PAUSE_SECONDS_MAX, JOINING_PAUSE_SECONDS_MIN } from './constants.ts'
 import { dialPressure, type Mesh } from './mesh-size.ts'
 
 export interface Parallelism {
-  /** The limit under the present pressure. */
+  /** The concurrency limit under the current dial pressure. */
   readonly cap: number
   readonly dials: number
 }
 
 /**
- * Most dials at once. Pressure lowers it, since each dial costs the whole fabric something; a node
- * almost without links dials nevertheless.
+ * Returns the maximum number of concurrent dials. Dial pressure lowers it, because each dial adds
+ * load to the whole fabric. A node with almost no links is still allowed a minimum number.
  */
 export function dialParallelism(mesh: Mesh): Parallelism {
   const { targets: n, connectedRatio: c } = mesh
@@ -32,13 +35,16 @@ function recoveryFloor(n: number, c: number): number {
 
 export interface BudgetFacts {
   readonly parallelism: number
-  /** Candidates that may be dialed now. */
+  /** The number of candidates that may be dialed now. */
   readonly due: number
   /** Number of links that are missing. */
   readonly missing: number
 }
 
-/** Most dials of a round: one to two batches, never more than there are links missing. */
+/**
+ * Returns the maximum number of dials in a round. It is between one and two batches of concurrent
+ * dials, and never more than the number of missing links.
+ */
 export function dialBudget(mesh: Mesh, { parallelism, due, missing }: BudgetFacts): number {
   const pressure = dialPressure(mesh)
   const strained = Math.min(pressure, 1)
@@ -51,8 +57,9 @@ export function dialBudget(mesh: Mesh, { parallelism, due, missing }: BudgetFact
 }
 
 /**
- * Pause between two rounds, s.
- * @param candidates their real number: 0 makes a difference
+ * Returns the pause between two rounds, in seconds.
+ * @param candidates The actual number of candidates. Do not round it up to 1, because 0 is treated
+ *   specially.
  */
 export function reconcileIntervalSeconds(
   candidates: number,
@@ -70,9 +77,9 @@ export function reconcileIntervalSeconds(
 }
 
 /**
- * Pause until the next round, s, when there are new candidates, or more than one round may dial. A
- * node with few links dials the others almost at once. One with many lets the newcomer dial first:
- * otherwise each pair would make two links.
+ * Returns the shortened pause, in seconds, that is used when there are new candidates or more than
+ * one round can dial. A node with few links dials almost immediately. A node with many links lets
+ * the newcomer dial first, because otherwise each pair would open two links.
  */
 export function joiningPauseSeconds(connectedRatio: number): number {
   return (

@@ -1,12 +1,12 @@
 /**
- * The effort of one dial: number of attempts, pauses between them, and their timeouts. In a small
- * fabric a dial is patient; in a large one, where many dials wait for their turn, it gives up early
- * and is repeated later.
+ * Decides how hard one dial tries: the number of attempts, their timeouts, and the pauses between
+ * them. In a small fabric a dial keeps trying for longer. In a large one, where many dials wait for
+ * their turn, it gives up early and is repeated later.
  */
 import { FULL_MESH_CANDIDATES_MAX } from './constants.ts'
 import type { Mesh } from './mesh-size.ts'
 
-/** The purpose of a dial; appears in diagnostic lines. */
+/** The purpose of a dial, as shown in diagnostic lines. */
 export type DialContext =
   | 'startup_connect'
   | 'startup_seed'
@@ -17,17 +17,20 @@ export type DialContext =
   | 'rpc_response_reply_to'
 
 export interface DialPolicy {
-  /** Attempts after the first one. */
+  /** The number of attempts after the first one. */
   readonly retries: number
-  /** Pause after the first attempt; it doubles with each further one. */
+  /** The pause after the first attempt. It doubles with each further attempt. */
   readonly baseDelaySeconds: number
-  /** Timeout of the first attempt; later ones get more. */
+  /** The timeout of the first attempt. Later attempts have longer timeouts. */
   readonly timeoutSeconds: number
 }
 
 export type DialMode = 'fast' | 'steady'
 
-/** @param failures failed dials of the peer in a row */
+/**
+ * Returns the retries and timeouts for one dial.
+ * @param failures The number of consecutive failed dials of the peer.
+ */
 export function dialPolicy(
   mode: DialMode,
   { targets: n, connectedRatio: c }: Mesh,
@@ -68,7 +71,8 @@ function smallFabricRetries(mode: DialMode, t: number, c: number, failures: numb
 }
 
 /**
- * A node with few links is probably busy, and so are its neighbours: it waits longer for an answer.
+ * Returns the minimum timeout. A node with few links is probably busy, and so are its neighbours,
+ * so it waits longer for a response.
  */
 function timeoutFloorSeconds(mode: DialMode, large: boolean, c: number): number {
   const lack = Math.max(0, 0.45 - c) / 0.45
@@ -82,7 +86,10 @@ const STARTING: ReadonlySet<DialContext> = new Set<DialContext>([
   'bootstrap_seed',
 ])
 
-/** A starting node is more patient: the nodes it dials may be starting too. */
+/**
+ * Adjusts a policy for its context. A starting node uses more retries and longer timeouts, because
+ * the nodes that it dials may be starting too.
+ */
 export function policyFor(
   context: DialContext,
   policy: DialPolicy,
@@ -97,7 +104,10 @@ export function policyFor(
   }
 }
 
-/** Timeout of attempt `attempt` (from 0): grows evenly to three times that of the first one. */
+/**
+ * Returns the timeout of an attempt, counted from 0. Timeouts grow linearly up to three times that
+ * of the first attempt.
+ */
 export function attemptTimeoutSeconds(
   policy: Pick<DialPolicy, 'retries' | 'timeoutSeconds'>,
   attempt: number,
@@ -107,7 +117,7 @@ export function attemptTimeoutSeconds(
   return Math.min(4 * timeoutSeconds, timeoutSeconds * (1 + 2 * Math.min(attempt / retries, 1)))
 }
 
-/** Pause after attempt `attempt` (from 0). */
+/** Returns the pause after an attempt, counted from 0. */
 export function attemptPauseSeconds(
   policy: Pick<DialPolicy, 'baseDelaySeconds'>,
   attempt: number,

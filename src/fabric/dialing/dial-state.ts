@@ -1,9 +1,9 @@
 /**
- * The outcomes of dials to each peer, and when it may be dialed again.
+ * Tracks the outcomes of dials to each peer, and when the peer may be dialed again.
  *
- * A failed dial, a refusal and a success each set the time of the next dial. Times are monotonic
- * milliseconds; callers convert them for display. The table is bounded: states of peers that are no
- * longer candidates are dropped each round.
+ * A failed dial, a refusal and a success each set the time of the next dial. Times are in monotonic
+ * milliseconds, and callers convert them for display. The table is bounded: every round drops the
+ * states of peers that are no longer candidates.
  */
 import type { Clock } from '../../base/index.ts'
 import type { CandidateSource } from './candidates.ts'
@@ -22,33 +22,39 @@ export interface DialFailure {
   readonly error: string
   readonly mesh: Mesh
   readonly source: CandidateSource
-  /** Nothing answered at its address: it may start at any moment. */
+  /**
+   * True if nothing answered at the peer's address, which means that the peer may start at any
+   * moment.
+   */
   readonly absent: boolean
-  /** The peer, or this node's own rules, refuse the link. */
+  /** Set if the peer or this node's own rules refuse the link. */
   readonly refused?: { readonly instanceId: string }
 }
 
 const NO_ATTEMPTS = {
-  /** Attempts of the dial under way that failed, and why the last of them did. */
+  /** The number of failed attempts within the current dial, and the error of the last one. */
   attemptsFailed: 0,
   attemptError: '',
 }
 
-/** The values that a success, or a new process, resets. */
+/** The fields that are reset after a successful dial, or when the peer starts a new process. */
 const SUCCESS = {
   ...NO_ATTEMPTS,
   failures: 0,
-  /** Consecutive refusals by the same process. */
+  /** The number of consecutive refusals by the same process. */
   refusals: 0,
-  /** Why the last dial failed; empty after a success. */
+  /** The error of the last failed dial. It is empty after a success. */
   lastError: '',
-  /** The process that refused, if known; undefined: no refusal stands. */
+  /**
+   * The instance id of the process that refused the link, or an empty string if the id is unknown.
+   * Undefined if no refusal is in effect.
+   */
   refusedBy: undefined as string | undefined,
 }
 
 const FRESH = {
   ...SUCCESS,
-  /** -Infinity: never. */
+  /** Each of these times is -Infinity until it is first set. */
   lastAttemptMs: Number.NEGATIVE_INFINITY,
   lastSuccessMs: Number.NEGATIVE_INFINITY,
   nextAttemptMs: Number.NEGATIVE_INFINITY,
@@ -62,7 +68,7 @@ export class DialStates {
   readonly #clock: Clock
   readonly #gossipIntervalSeconds: number
   readonly #states = new Map<string, typeof FRESH>()
-  /** States dropped because the table was full. */
+  /** The number of states dropped because the table was full. */
   #evicted = 0
 
   constructor(clock: Clock, gossipIntervalSeconds: number) {
@@ -80,7 +86,7 @@ export class DialStates {
     state.attemptsTotal++
   }
 
-  /** An attempt of a dial has failed, and others follow. */
+  /** Records one failed attempt within a dial that is still in progress. */
   attemptFailed(nodeId: string, error: string): void {
     const state = this.#of(nodeId)
     state.attemptsFailed++
@@ -96,7 +102,11 @@ export class DialStates {
     state.successesTotal++
   }
 
-  /** @returns false when it is the same refusal, by the same process, as before */
+  /**
+   * Records a failed dial and schedules the next one.
+   * @returns False if the failure repeats the previous one, with the same error and the same
+   *   refusing process.
+   */
   failed(nodeId: string, failure: DialFailure): boolean {
     const state = this.#of(nodeId)
     const isNews =
@@ -111,20 +121,26 @@ export class DialStates {
     return isNews
   }
 
-  /** The other node has dialled this one: failures before that say nothing of the next ones. */
+  /**
+   * Clears the failure history of a node that is now linked, for example because it dialed this
+   * node. Earlier failures say nothing about future dials.
+   */
   reached(nodeId: string): void {
     const state = this.#states.get(nodeId)
     if (state !== undefined && state.failures > 0) Object.assign(state, SUCCESS)
   }
 
-  /** No dial before `delaySeconds` from now. */
+  /** Prevents dials of a node for the next `delaySeconds`. */
   hold(nodeId: string, delaySeconds: number): void {
     const state = this.#of(nodeId)
     const untilMs = this.#clock.monotonic() + 1000 * delaySeconds
     state.nextAttemptMs = Math.max(state.nextAttemptMs, untilMs)
   }
 
-  /** A new process may decide differently: the refusals of its predecessor are dropped. */
+  /**
+   * Records a node's current instance id. Refusals by an earlier process are dropped, because a new
+   * process may decide differently.
+   */
   seenInstance(nodeId: string, instanceId: string): void {
     const state = this.#states.get(nodeId)
     if (state?.refusedBy === undefined || instanceId === '' || state.refusedBy === instanceId)
@@ -133,7 +149,7 @@ export class DialStates {
     else Object.assign(state, { ...SUCCESS, nextAttemptMs: this.#clock.monotonic() })
   }
 
-  /** Moves the state of a url to the node id behind it. */
+  /** Moves the state stored under a URL to the node id that the URL leads to. */
   rename(url: string, nodeId: string): void {
     const state = this.#states.get(url)
     if (state === undefined || url === nodeId) return
@@ -145,7 +161,7 @@ export class DialStates {
     this.#states.delete(nodeId)
   }
 
-  /** Drops all but these. */
+  /** Drops the state of every node for which `isKept` returns false. */
   retain(isKept: (nodeId: string) => boolean): void {
     for (const nodeId of this.#states.keys()) if (!isKept(nodeId)) this.#states.delete(nodeId)
   }
@@ -184,7 +200,7 @@ export class DialStates {
         : failureDelaySeconds(state.failures, bounds, spread)
     if (source === 'seed' && absent) return Math.min(delay, SEED_BACKOFF_SECONDS_MAX)
     if (source === 'found' && absent) {
-      // It may be listed before it listens.
+      // A registry may list a node before the node is listening, so retry soon.
       const soon = { ...bounds, baseSeconds: SEED_BACKOFF_SECONDS_MAX }
       return Math.min(delay, failureDelaySeconds(state.failures, soon, spread))
     }

@@ -1,6 +1,6 @@
 /**
- * Where to dial a node: the best by protocol of its announced endpoints for nodes; if there is
- * none, its node id.
+ * Chooses the URL at which to dial a node. Among the announced endpoints, internal ones are
+ * preferred, in the order of `PROTOCOLS`. If no endpoint is usable, the node id is the URL.
  */
 import { hostForUrl } from '../../base/index.ts'
 import type { TransportEndpoint } from '../../wire/index.ts'
@@ -16,7 +16,8 @@ export function dialUrlOf(nodeId: string, endpoints: readonly TransportEndpoint[
     )
     if (found === undefined) continue
     const url = `${protocol}://${hostForUrl(found.host)}:${found.port}`
-    // Nearly always. The same text is then kept once.
+    // The two are nearly always equal. Returning `nodeId` keeps only one copy of the string in
+    // memory.
     return url === nodeId ? nodeId : url
   }
   return nodeId

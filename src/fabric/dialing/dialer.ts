@@ -1,7 +1,7 @@
 /**
- * One dial of one peer: chooses the effort, connects, waits until the peer has identified itself,
- * and records the outcome. Each peer is dialed once at a time; further callers get the same
- * outcome.
+ * Performs one dial of one peer: chooses the retry policy, connects, waits until the peer has
+ * identified itself, and records the outcome. Only one dial per peer runs at a time, and concurrent
+ * callers share its outcome.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import { type Diagnostics, fixed, flag, restOfLine, seconds, word } from '../../telemetry/index.ts'
@@ -19,27 +19,30 @@ export type DialTarget = Pick<Candidate, 'dialUrl' | 'nodeId' | 'source'>
 
 export type DialOutcome =
   | { readonly kind: 'linked'; readonly nodeId: string }
-  /** The node can be reached, but refuses the link. */
+  /** The node is reachable but refuses the link. */
   | { readonly kind: 'refused'; readonly reason: DialRefusal; readonly error: string }
-  /** Another node answered than the one that was dialed. */
+  /** The node that answered is not the one that was dialed. */
   | { readonly kind: 'other_node'; readonly nodeId: string; readonly error: string }
-  /** No connection. `cause` is the error of the last attempt; `absent`: nobody answered it. */
+  /**
+   * No connection was made. `cause` is the error of the last attempt, and `absent` is true if
+   * nothing answered that attempt.
+   */
   | {
       readonly kind: 'failed'
       readonly error: string
       readonly cause: string
       readonly absent: boolean
     }
-  /** A dial failed just now; another one would fail too. */
+  /** No dial was made, because one has just failed or this node is detached. */
   | { readonly kind: 'held_back'; readonly error: string }
   /** This node is shutting down. */
   | { readonly kind: 'stopped' }
 
-/** What dialing needs of the peers: tests play them. */
+/** The part of `Peers` that the dialer uses. Tests supply a fake. */
 export interface DialedPeers extends Pick<Peers, 'dialFailed' | 'instanceOf'> {
   /**
-   * Makes a connection a link once its peer has identified itself.
-   * @throws DialRefused
+   * Turns a connection into a link once the peer has identified itself. Rejects with `DialRefused`
+   * if the link is refused.
    */
   dialed(
     connection: Connection,
@@ -54,7 +57,7 @@ export interface DialerDeps {
   readonly connect: Connector
   readonly peers: DialedPeers
   readonly states: DialStates
-  /** Called when a dial begins (no outcome) and ends. */
+  /** Called when a dial starts, with an undefined outcome, and again when it ends. */
   readonly onDial?: (target: DialTarget, outcome: DialOutcome | undefined) => void
 }
 
@@ -65,12 +68,12 @@ export interface DialerOptions {
 }
 
 /**
- * Answers of a peer that will admit this node later: it still remembers a goodbye, or its operator
- * has detached it.
+ * Refusal messages that are temporary. The peer will admit this node later, but it still remembers
+ * a goodbye, or an operator has detached it.
  */
 const PASSING = ['Peer is marked departed', 'Node is detached']
 
-/** Refusals that last until a setting or a process changes. */
+/** Refusals that persist until a setting changes or a process restarts. */
 const LASTING: ReadonlySet<DialRefusal> = new Set<DialRefusal>([
   'refused_by_peer',
   'refused_by_federation',
@@ -79,12 +82,12 @@ const LASTING: ReadonlySet<DialRefusal> = new Set<DialRefusal>([
   'self',
 ])
 
-/** A dial under way. */
+/** A dial in progress. */
 interface Dial {
   readonly target: DialTarget
   readonly context: DialContext
   readonly mesh: Mesh
-  /** Failed dials of this peer before it, in a row. */
+  /** The number of consecutive failed dials of this peer before this one. */
   readonly failures: number
   readonly policy: DialPolicy
   readonly startedMs: number
@@ -110,7 +113,7 @@ export class Dialer {
     this.#log = deps.env.log.scope('core.connection')
   }
 
-  /** Never rejects. */
+  /** Dials a peer, or joins the dial of that peer that is already in progress. Never rejects. */
   dial(target: DialTarget, context: DialContext, mesh: Mesh): Promise<DialOutcome> {
     if (this.#abort.signal.aborted) return Promise.resolve({ kind: 'stopped' })
     const { nodeId } = target
@@ -130,7 +133,7 @@ export class Dialer {
     return this.#running.has(nodeId)
   }
 
-  /** Ends running dials; later ones end at once. */
+  /** Aborts the dials in progress. Later dials end immediately as `stopped`. */
   stop(): void {
     this.#abort.abort()
   }
@@ -175,8 +178,8 @@ export class Dialer {
       mesh.connectedRatio,
       this.#options.gossipIntervalSeconds,
     )
-    // A configured peer is dialed again soon, without the growing pauses between the attempts of
-    // one dial. Where one address was found, there are others.
+    // Skip the retries, with their growing pauses, in two cases. A configured peer that has already
+    // failed is dialed again soon anyway, and a registry that listed this address lists others too.
     return source === 'found' || (source === 'seed' && failures > 0)
       ? { ...usual, retries: 0 }
       : usual
@@ -190,7 +193,7 @@ export class Dialer {
         states.attemptFailed(nodeId, failureText(error)),
       )
       const link = await peers.dialed(connection, nodeId, context)
-      // A configured or found node may have another name.
+      // The URL of a configured or externally found node may differ from its node id.
       if (link.nodeId === nodeId || source === 'seed' || source === 'found')
         return { kind: 'linked', nodeId: link.nodeId }
       return { kind: 'other_node', nodeId: link.nodeId, error: `${link.nodeId} answered` }
@@ -243,7 +246,7 @@ export class Dialer {
     const { dialUrl, nodeId, source } = target
     this.#counters.failed_total++
     states.failed(nodeId, { error, mesh, source, absent })
-    // Only once, until the peer has been reached.
+    // Warn only on the first failure, and not again until the peer has been reached.
     if (source === 'seed' && states.get(nodeId)?.failures === 1)
       this.#log.warn(`configured peer ${nodeId} can not be reached, retrying: ${error}`)
     if (this.#log.debugOn)

@@ -1,6 +1,6 @@
 /**
- * Why each candidate is dialed or not, and since when. Answers "which peers keep reconnecting" and
- * "why is X not dialed".
+ * Records why each candidate is or is not dialed, and since when. This answers questions such as
+ * "which peers keep reconnecting?" and "why is X not dialed?".
  */
 import type { Clock } from '../../base/index.ts'
 import { compareCodePoints } from '../../wire/index.ts'
@@ -9,45 +9,51 @@ import type { DialState } from './dial-state.ts'
 
 export type DialReason =
   | SkipReason
-  /** This node's own dialed link is open. */
+  /** The link that this node dialed is open. */
   | 'linked'
-  /** The link the peer dialed serves both directions. */
+  /** The link that the peer dialed serves both directions. */
   | 'linked_by_peer'
   | 'dialing'
-  /** A dial failed; the next one comes at `next_attempt_at`. */
+  /** A dial failed. The next one is due at `next_attempt_at`. */
   | 'backing_off'
-  /** Like `backing_off`, but longer: the peer, or a rule of this node, refuses the link. */
+  /**
+   * The peer or one of this node's rules refuses the link. The back-off is longer than for
+   * `backing_off`.
+   */
   | 'refused'
-  /** It may be dialed, and will be after the candidates before it. */
+  /** The candidate will be dialed after those ahead of it. */
   | 'awaiting_turn'
-  /** It may be dialed, but there are enough links for the size of the fabric. */
+  /** The candidate could be dialed, but this node has enough links for the size of the fabric. */
   | 'enough_links'
-  /** Vanished without a goodbye; dialed now and then. */
+  /** The node vanished without a goodbye and is dialed occasionally. */
   | 'lost'
 
 export interface DialExplanation {
-  /** Node id; the url as configured while that is unknown. */
+  /** The node id, or the configured URL while the id is unknown. */
   readonly candidate: string
   readonly dial_url: string
   readonly source: CandidateSource
   readonly cluster_id: string | null
   readonly reason: DialReason
-  /** What decided it, in words; the last error of a failed dial. May be empty. */
+  /** A readable explanation of the reason, or the last error of a failed dial. May be empty. */
   readonly detail: string
-  /** Unix seconds since which the reason holds. */
+  /** When the current reason began to apply, in Unix seconds. */
   readonly since: number
   /**
-   * Of dials. Where none has succeeded, also of the attempts of the one under way: with a peer that
-   * does not answer, the first dial takes minutes.
+   * The number of consecutive failed dials. If no dial has ever succeeded, the failed attempts of
+   * the current dial are included, because the first dial of an unresponsive peer takes minutes.
    */
   readonly consecutive_failures: number
-  /** Unix seconds; null: never. */
+  /** When the last dial started, in Unix seconds, or null if there was none. */
   readonly last_attempt_at: number | null
   readonly last_success_at: number | null
-  /** Unix seconds; null: at once, or it is not dialed at all. */
+  /**
+   * When the next dial is due, in Unix seconds. Null if the candidate can be dialed immediately or
+   * is not dialed at all.
+   */
   readonly next_attempt_at: number | null
   readonly attempts_total: number
-  /** More than one: it had to be dialed again. */
+  /** The number of successful dials. A value above 1 means that the peer had to be dialed again. */
   readonly successes_total: number
 }
 
@@ -56,7 +62,7 @@ interface Verdict {
   reason: DialReason
   detail: string
   sinceMs: number
-  /** The round in which it was last set. */
+  /** The round in which the verdict was last set. */
   round: number
 }
 
@@ -65,7 +71,7 @@ export type Verdicts = ReturnType<typeof createVerdicts>
 export function createVerdicts(clock: Clock) {
   const verdicts = new Map<string, Verdict>()
   let round = 0
-  /** Verdicts of this round. */
+  /** The number of verdicts set in the current round. */
   let inRound = 0
 
   function judge(verdict: Verdict, reason: DialReason, detail: string): void {
@@ -75,7 +81,7 @@ export function createVerdicts(clock: Clock) {
   }
 
   return {
-    /** `since` changes only with the reason. */
+    /** Sets a candidate's verdict. Its `since` time changes only when the reason does. */
     set(candidate: Candidate, reason: DialReason, detail = ''): void {
       const known = verdicts.get(candidate.nodeId)
       if (known === undefined) {
@@ -99,7 +105,7 @@ export function createVerdicts(clock: Clock) {
       const known = verdicts.get(nodeId)
       if (known !== undefined) judge(known, reason, '')
     },
-    /** Drops those of candidates not set since the last call. */
+    /** Ends a round and drops the verdicts that were not set during it. */
     endRound(): void {
       if (inRound < verdicts.size)
         for (const [nodeId, verdict] of verdicts)
@@ -138,7 +144,7 @@ export function createVerdicts(clock: Clock) {
         })
     },
 
-    /** How many candidates have each reason; reasons without any are left out. */
+    /** Returns the number of candidates for each reason, omitting reasons that have none. */
     counts(): Partial<Record<DialReason, number>> {
       const counts: Partial<Record<DialReason, number>> = {}
       for (const { reason } of verdicts.values()) counts[reason] = (counts[reason] ?? 0) + 1
@@ -152,5 +158,5 @@ function failuresOf(state: DialState | undefined): number {
   return state.failures + (state.successesTotal === 0 ? state.attemptsFailed : 0)
 }
 
-/** Reasons with a next attempt. */
+/** The reasons for which a next attempt is scheduled. */
 const WAITING: ReadonlySet<DialReason> = new Set<DialReason>(['backing_off', 'refused', 'lost'])

@@ -1,10 +1,10 @@
 /**
- * The error of a dial on one line, as tools and operators read it: without the class of the error.
+ * Formats a dial error for tools and operators, as a single line without the error's class name.
  */
 export function failureText(error: unknown): string {
   if (!(error instanceof Error)) return String(error).split('\n', 1)[0] as string
   const { code } = error as { readonly code?: unknown }
-  // Of a host with several addresses Node.js reports an error without a message.
+  // For a host with several addresses, Node.js reports an error with an empty message.
   const text = error.message || (typeof code === 'string' ? code : error.name)
   return text.split('\n', 1)[0] as string
 }

@@ -1,27 +1,27 @@
 /**
- * How many links a node wants. With few candidates: all of them. With many: about the square root
- * of their number, and more while links or knowledge of the fabric are missing. So a young fabric
- * connects quickly and a settled one stays sparse.
+ * Computes how many links a node wants. With few candidates, it links to all of them. With many, it
+ * wants about the square root of their number, and more while it lacks links or knowledge of the
+ * fabric. A new fabric therefore connects quickly, and a settled one stays sparse.
  */
 import { FULL_MESH_CANDIDATES_MAX } from './constants.ts'
 
 /** The state of a node's links. */
 export interface Mesh {
-  /** Candidates, at least 1. */
+  /** The number of candidates, at least 1. */
   readonly targets: number
-  /** Share of the candidates that is linked, 0 to 1. */
+  /** The fraction of candidates that are linked, from 0 to 1. */
   readonly connectedRatio: number
 }
 
-/** `part` of `whole` as a share from 0 to 1; `whole` counts as at least 1. */
+/** Returns `part / whole`, clamped to the range from 0 to 1. A `whole` below 1 is treated as 1. */
 export function share(part: number, whole: number): number {
   return Math.min(1, Math.max(0, part / Math.max(1, whole)))
 }
 
 /**
- * How much of the fabric this node knows, 0 to 1: the lesser of the share of candidates in the
- * directory and the share that owns functions in the catalog. Both count candidates only: foreign
- * and stale nodes would hide a gap.
+ * Returns how much of the fabric this node knows, from 0 to 1. It is the smaller of two fractions:
+ * the candidates that are in the directory, and those that have functions in the catalog. Only
+ * candidates are counted, because foreign and stale nodes would hide a gap.
  */
 export function discoveryRatio(
   targets: number,
@@ -32,14 +32,14 @@ export function discoveryRatio(
 }
 
 /**
- * The pressure on dialing: grows with the number of candidates and the share of them without a
- * link. 0 up to 4 candidates.
+ * Returns the dial pressure, which grows with the number of candidates and with the fraction of
+ * them that have no link. It is 0 for up to 4 candidates.
  */
 export function dialPressure({ targets, connectedRatio }: Mesh): number {
   return ((1 - connectedRatio) * Math.max(Math.sqrt(targets) - 2, 0)) / 2
 }
 
-/** Links wanted. */
+/** Returns the number of links that a node wants. */
 export function desiredConnections(
   { targets: n, connectedRatio: c }: Mesh,
   discovery: number,
@@ -71,8 +71,8 @@ function discoveryBonus(n: number, discovery: number): number {
 }
 
 /**
- * Extra links that a node may try while it knows too little of the fabric: all its links may lead
- * into one corner.
+ * Returns the number of extra links that a node may try while it knows too little of the fabric,
+ * because its existing links may all lead to the same part of it.
  */
 export function explorationSlots(
   { targets: n, connectedRatio: c }: Mesh,

@@ -1,4 +1,6 @@
-/** The pause between two rounds, which news can shorten. */
+/**
+ * The timer for the pause between two rounds. The pause can be shortened when something changes.
+ */
 import { afterAbout, type Cancel, type Env } from '../../base/index.ts'
 
 export type RoundTimer = ReturnType<typeof createRoundTimer>
@@ -23,7 +25,7 @@ export function createRoundTimer({ clock, timers }: Pick<Env, 'clock' | 'timers'
   }
 
   return {
-    /** Resolves after this time, or sooner when `hurry` asks for it. */
+    /** Resolves after `seconds`, or sooner if `hurry` is called. */
     pause(seconds: number): Promise<void> {
       if (stopped) return Promise.resolve()
       dueMs = Math.min(dueMs, clock.monotonic() + 1000 * seconds)
@@ -33,8 +35,8 @@ export function createRoundTimer({ clock, timers }: Pick<Env, 'clock' | 'timers'
       })
     },
     /**
-     * The next round is due after this time at the latest. During a round, this holds for the pause
-     * that follows it.
+     * Makes the next round due within `seconds`. If called during a round, it applies to the pause
+     * that follows.
      */
     hurry(seconds: number): void {
       const atMs = clock.monotonic() + 1000 * seconds
@@ -42,7 +44,7 @@ export function createRoundTimer({ clock, timers }: Pick<Env, 'clock' | 'timers'
       dueMs = atMs
       if (end !== undefined) arm()
     },
-    /** Ends the present pause, and each later one at once. */
+    /** Ends the current pause, and makes every later pause end immediately. */
     stop(): void {
       stopped = true
       finish()

@@ -1,9 +1,9 @@
 /**
- * Adapts deltas to their receivers: small enough for a frame, without what a receiver learns
- * another way, and with the time stamps it expects.
+ * Adapts deltas to their receivers. It splits them to fit a frame, removes what a receiver learns
+ * through sync, and sets the timestamps that the receiver expects.
  *
- * Entries are never changed: a delta shares them with the catalog and with every frame that
- * contains them.
+ * Entries are never modified, because a delta shares them with the catalog and with every frame
+ * that contains them.
  */
 import {
   type CatalogDelta,
@@ -22,8 +22,8 @@ import {
 } from '../catalog/kinds.ts'
 
 /**
- * Nodes come first: a receiver that gets only the first pieces of a catalog can at least find the
- * others.
+ * The order in which kinds are sent. Nodes come first, so that a receiver that gets only the first
+ * pieces of a catalog can at least find the other nodes.
  */
 const TELLING_ORDER: readonly CatalogKind[] = [
   'nodes',
@@ -35,7 +35,7 @@ const TELLING_ORDER: readonly CatalogKind[] = [
   'cache_profiles',
 ]
 
-/** Entries live long and are sent often; their size is measured once. */
+/** Caches the encoded size of each entry, because entries are long-lived and sent often. */
 const sizes = new WeakMap<object, number>()
 
 function entryBytes(kind: CatalogKind, entry: CatalogEntry): number {
@@ -49,9 +49,9 @@ function entryBytes(kind: CatalogKind, entry: CatalogEntry): number {
 }
 
 /**
- * Parts that print in at most `bytesMax` bytes each, all removals before all additions. A delta
- * that fits stays as it is. Otherwise the first part keeps the update id, and the others append
- * their number to it.
+ * Splits a delta into parts that each encode to at most `bytesMax` bytes, with all removals before
+ * all additions. A delta that fits is returned unchanged. Otherwise the first part keeps the update
+ * id, and the others append their part number to it.
  */
 export function splitDelta(delta: CatalogDelta, bytesMax: number) {
   const empty = textBytes(catalogDelta.write(draftDelta().finish(delta))) + PART_NUMBER_BYTES
@@ -97,12 +97,12 @@ export function splitDelta(delta: CatalogDelta, bytesMax: number) {
   return { parts, oversized }
 }
 
-/** `:` and the number of a part. */
+/** The space reserved for the `:` and the part number that are appended to an update id. */
 const PART_NUMBER_BYTES = 12
 
 /**
- * The part of a delta about owners for which `keep` is true; undefined when there is none. Removals
- * of subscriptions stay: they do not name their owner.
+ * Returns the part of a delta that concerns the owners for which `keep` is true, or undefined if
+ * nothing remains. Removals of subscriptions are always kept, because they do not name their owner.
  */
 export function ownersPart(
   delta: CatalogDelta,
@@ -122,9 +122,10 @@ export function ownersPart(
 }
 
 /**
- * Entries for nodes that do not know beats: announced no earlier than their owner's last sign of
- * life, so that they do not expire while the owner lives. `aliveSince` gives that time in Unix
- * seconds; undefined leaves an entry as it is.
+ * Prepares a delta for nodes that do not understand heartbeats. Each entry's timestamp is advanced
+ * to its owner's last heartbeat, so that the entry does not expire while the owner is alive.
+ * @param aliveSince Returns the time of an owner's last heartbeat in Unix seconds, or undefined to
+ *   leave its entries unchanged.
  */
 export function withRefreshedTimes(
   delta: CatalogDelta,

@@ -1,9 +1,8 @@
 /**
- * The vector clock of this node: the greatest known counter of every node, for a bounded number of
- * nodes.
+ * This node's vector clock: the highest known counter of each node, for a bounded number of nodes.
  *
- * Every message carries it, so the counters of departed nodes are dropped, and nodes beyond the
- * limit are not added.
+ * Every message carries the clock, so the counters of departed nodes are dropped, and nodes beyond
+ * the limit are not added.
  */
 import { emptyClock, mergeClocks, type VectorClock } from '../../base/index.ts'
 import { CLOCK_ENTRIES_MAX } from './constants.ts'
@@ -33,7 +32,7 @@ export function createFabricClock(self: string) {
       keep((nodeId) => Object.hasOwn(known, nodeId) || room-- > 0)
     },
     forget: (nodeId: string) => keep((known) => known !== nodeId),
-    /** Drops every node for which the argument is false; this node stays. */
+    /** Drops every node for which the predicate returns false. This node is always kept. */
     prune: keep,
   }
 }

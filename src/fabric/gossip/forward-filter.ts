@@ -1,8 +1,9 @@
 /**
- * Decides once per message whether it is passed on, before any copy is sent.
+ * Decides whether a message is forwarded. The decision is made once per message, before any copy is
+ * sent.
  *
- * Ids detect the common duplicate. Digests detect the same message under another id; paths and
- * `seen_by` detect messages that came back.
+ * Message ids detect ordinary duplicates. Digests detect the same message under another id. The
+ * path and `seen_by` detect messages that have looped back.
  */
 import { copiedText } from '../../base/index.ts'
 import type { GossipMessage } from '../../wire/index.ts'
@@ -17,7 +18,10 @@ export type ForwardDecision =
   | 'digest_seen'
   | 'path_loop'
 
-/** Digests have 16 digits; a longer text can not match one. */
+/**
+ * The limit on the length of a remembered digest. Real digests have at most 16 digits, so a longer
+ * text cannot match one.
+ */
 const DIGEST_CHARACTERS_MAX = 64
 
 export type ForwardFilter = ReturnType<typeof createForwardFilter>
@@ -40,8 +44,9 @@ export function createForwardFilter(self: string) {
 
   return {
     /**
-     * Decides, and when the answer is `forward` remembers the message as passed on.
-     * @param now Unix seconds
+     * Decides whether to forward a message. If the decision is `forward`, the message is remembered
+     * as forwarded.
+     * @param now The current time in Unix seconds.
      */
     decide(message: GossipMessage, now: number): ForwardDecision {
       offered++
@@ -62,13 +67,13 @@ export function createForwardFilter(self: string) {
       filtered_count: expired + duplicates,
       duplicate_count: duplicates,
       expired_count: expired,
-      /** Share of the messages offered that were refused, 0 to 1. */
+      /** The fraction of the checked messages that were filtered out, from 0 to 1. */
       filter_ratio: offered === 0 ? 0 : (expired + duplicates) / offered,
     }),
   }
 }
 
-/** A set iterates in the order of insertion. */
+/** Deletes the `count` oldest members, relying on a set's insertion order. */
 function forgetOldest(set: Set<string>, count: number): void {
   for (const member of set) {
     if (count-- <= 0) return

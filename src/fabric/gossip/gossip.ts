@@ -1,22 +1,22 @@
 /**
- * Gossip: typed messages that every node passes on once, so that news reaches nodes without a link
- * to its source.
+ * Gossip spreads typed messages. Every node forwards each message once, so that it reaches nodes
+ * that have no link to its source.
  *
- * Nodes of the Python implementation keep their catalogs this way. Nodes that sync records use
+ * Nodes of the Python implementation maintain their catalogs this way. Nodes that sync records use
  * {@link Sync} instead, so they are sent only the entries of nodes without a versioned record. All
- * others are sent everything. That includes what this node learned by sync, repeated while the
- * owner lives.
+ * other peers are sent everything. That includes what this node learned through sync, which is
+ * repeated for as long as its owner is alive.
  *
  *     const gossip = new Gossip({ env, nodeId, ..., links, catalog, diagnostics },
  *       { intervalSeconds: 5, ... })
- *     gossip.handle('link_state_update', (message, from) => (isNews(message.payload,
- *       from) ? undefined : 'keep'))
+ *     gossip.handle('link_state_update', (message, from) =>
+ *       isNews(message.payload, from) ? undefined : 'keep')
  *     gossip.start()
- *     gossip.publishCatalog(delta)           // at once to every peer
- *     gossip.receive(peer, message)          // whatever a link brings
+ *     gossip.publishCatalog(delta)   // sent to every peer immediately
+ *     gossip.receive(peer, message)  // for each message that arrives on a link
  *
- * A round takes messages from the outbox and sends each to the peers that lack it: see `#round`.
- * Changes of the catalog do not wait for a round: each is sent to every peer at once.
+ * A round takes messages from the outbox and sends each one to the peers that lack it (see
+ * `#round`). Catalog changes do not wait for a round, but are sent to every peer immediately.
  */
 import { afterAbout, type LogScope } from '../../base/index.ts'
 import type { OutboundObject } from '../../transport/index.ts'
@@ -52,31 +52,36 @@ import { CatalogSnapshots } from './snapshots.ts'
 import { TargetChooser } from './target-chooser.ts'
 
 export interface GossipOptions {
-  /** Seconds between cycles; adapts to the load. */
+  /**
+   * The base interval between gossip rounds, in seconds. The actual interval adapts to the load.
+   */
   readonly intervalSeconds: number
-  /** Number of peers that get a message which is not for all of them. */
+  /** The number of peers that receive a message that not every peer needs. */
   readonly fanout: number
-  /** Hops of an update in a small fabric. */
+  /** The hop limit of an update in a small fabric. */
   readonly maxHops: number
-  /** Seconds an entry of the catalog lives unless refreshed. */
+  /** How long a catalog entry lives unless it is refreshed, in seconds. */
   readonly catalogTtlSeconds: number
 }
 
 export interface PublishOptions {
-  /** The message id; default: a new one. */
+  /** The message id. By default, a new one is generated. */
   readonly id?: string
   readonly ttl?: number
   readonly maxHops?: number
 }
 
-/** Pauses before the second and third attempt to send a local update. */
+/** The pauses before the second and third attempts to send a local update. */
 const RETRY_PAUSES_MS = [20, 40]
 const NOBODY: ReadonlySet<string> = new Set()
 
-/** The frames of one message: most peers get the same. */
+/** The cached frames of one message. Most peers receive the same frame. */
 interface CopyFrames {
   whole?: OutboundObject
-  /** Without the entries that peers with `sync/1` get as records; null when nothing is left. */
+  /**
+   * The frame for peers with `sync/1`, without the entries that they receive as records. Null if no
+   * entries remain.
+   */
   unversioned?: OutboundObject | null
 }
 
@@ -95,7 +100,10 @@ export class Gossip {
   readonly #handlers = new Map<GossipType, GossipHandler<never>>()
   readonly #clock: FabricClock
   readonly #messages: MessageFactory
-  /** Which nodes have which message: each is handled once, and goes to no node that has it. */
+  /**
+   * Tracks which nodes have which message, so that each message is handled once and is not sent to
+   * a node that already has it.
+   */
   readonly #remembered: RememberedMessages
   /** Messages that wait for a round. */
   readonly #outbox: Outbox
@@ -106,18 +114,21 @@ export class Gossip {
   readonly #snapshots: CatalogSnapshots
 
   readonly #receivedByType: Record<string, number> = {}
-  /** As they are published. */
+  /** Counters, under the names by which the protocol's statistics publish them. */
   readonly #stats = {
-    /** Messages passed on or sent, each counted once for all peers. */
+    /**
+     * The number of messages sent or forwarded. A message counts once, however many peers it went
+     * to.
+     */
     messages_sent: 0,
     messages_received: 0,
-    /** Received updates that changed the catalog. */
+    /** The number of received updates that changed the catalog. */
     convergence_events: 0,
     broadcast_messages: 0,
     unicast_messages: 0,
     protocol_started: 0,
     protocol_stopped: 0,
-    /** Copies: one for each peer a message went to. */
+    /** The number of copies sent, counting one for each peer that a message went to. */
     total_messages_sent: 0,
   }
   readonly #counts = {
@@ -198,26 +209,29 @@ export class Gossip {
     this.#chooser.forget(peer)
   }
 
-  /** A node left for good: its remembered state is dropped. */
+  /** Drops the state kept about a node that has left permanently. */
   forget(nodeId: string): void {
     this.#clock.forget(nodeId)
     this.#nodes.forget(nodeId)
   }
 
   /**
-   * Sets the handler for new messages of a type. An error it throws is logged, and the message is
-   * passed on.
+   * Sets the handler for new messages of a type. If the handler throws, the error is logged and the
+   * message is still forwarded.
    */
   handle<T extends GossipType>(type: T, handler: GossipHandler<T>): void {
     this.#handlers.set(type, handler as unknown as GossipHandler<never>)
   }
 
-  /** A message from a link; ignored after the stop. Never throws. */
+  /** Handles a message that arrived on a link. Does nothing after `stop`, and never throws. */
   receive(from: string, message: GossipMessage): void {
     if (this.#phase !== 'stopped') this.#intake.receive(from, message)
   }
 
-  /** The same for a frame that was not read yet; an invalid one is counted and skipped. */
+  /**
+   * Like `receive`, but for a frame that has not been decoded yet. An invalid frame is counted and
+   * skipped.
+   */
   receiveFrame(from: string, frame: { readonly payload?: unknown }, text: string): void {
     if (this.#phase !== 'stopped') this.#intake.receiveFrame(from, frame, text)
   }
@@ -232,7 +246,7 @@ export class Gossip {
     this.#enqueue(this.#outgoing(message, 'unversioned'))
   }
 
-  /** Creates a message and sends it at once to these neighbours, and to no others. */
+  /** Creates a message and sends it immediately to the given neighbours only. */
   sendTo<T extends GossipType>(type: T, payload: PayloadOf<T>, peers: readonly string[]): void {
     const { maxHops } = this.#options
     const message = this.#messages.create(type, payload, { ttl: GOSSIP_TTL, maxHops })
@@ -240,27 +254,27 @@ export class Gossip {
   }
 
   /**
-   * Spreads a change of the catalog that this node made or found, at once. It must have been
-   * applied here already.
+   * Immediately spreads a catalog change that this node made or detected. The change must already
+   * have been applied to the local catalog.
    */
   publishCatalog(delta: CatalogDelta): void {
     this.#publishCatalog(delta, 'unversioned')
   }
 
   /**
-   * Sends the list of known nodes to a few peers in turn, while nodes are missing. Both numbers
-   * without this node.
+   * While this node's view of the fabric is incomplete, sends its list of known nodes to a few
+   * peers in rotation. Neither `targetHint` nor `known` includes this node.
    */
   sendNodeSnapshots(targetHint: number, known: number): void {
     this.#snapshots.sendNodes(targetHint, known)
   }
 
-  /** Catalog updates that wait to be passed on. */
+  /** The number of catalog updates waiting to be forwarded. */
   get pendingCatalogUpdates(): number {
     return this.#outbox.catalogUpdates
   }
 
-  // A round: choose messages and peers, and send each peer what it lacks.
+  // Rounds: each one selects messages and peers, and sends each peer the messages that it lacks.
 
   #scheduleRound(ms: number): void {
     this.#cancelRound?.()
@@ -298,7 +312,8 @@ export class Gossip {
   }
 
   /**
-   * Sends copies to those `peers` that lack the message; returns those that could not be reached.
+   * Sends a message to each of `peers` that lacks it. Returns the connected peers to which sending
+   * failed.
    */
   #transmit(item: Outgoing, peers: readonly string[]): string[] {
     const { message, holders } = item
@@ -335,7 +350,7 @@ export class Gossip {
     else this.#stats.unicast_messages += reached
   }
 
-  /** @returns null when there is nothing in the message for this peer */
+  /** Returns the frame to send to a peer, or null if the message contains nothing for that peer. */
   #frameFor(
     peer: string,
     copy: GossipMessage,
@@ -386,7 +401,7 @@ export class Gossip {
     )
   }
 
-  // Receiving: each message is handled once, and waits for a round if other nodes may need it.
+  // Receiving: each message is handled once, and is queued for a round if other nodes may need it.
 
   #accept(from: string, message: GossipMessage): void {
     if (isSwimMessage(message)) {
@@ -414,7 +429,7 @@ export class Gossip {
     if (isForwarded) this.#enqueue({ message, holders, audience: 'unversioned' })
   }
 
-  /** Returns whether the message is passed on. */
+  /** Applies a message and calls its handler. Returns true if the message should be forwarded. */
   #dispatch(from: string, message: GossipMessage): boolean {
     try {
       if (message.message_type === 'catalog_update') {
@@ -453,11 +468,11 @@ export class Gossip {
     }
   }
 
-  // Changes of the catalog go to every peer at once.
+  // Catalog changes are sent to every peer immediately.
 
   #publishCatalog(delta: CatalogDelta, audience: Audience): void {
-    // Peers with `sync/1` get unversioned owners only. Without a link the message waits, since its
-    // receivers are not known yet.
+    // Peers with `sync/1` are sent only the entries of unversioned owners. Without any link, the
+    // whole message is queued, because its receivers are not known yet.
     const isForSyncPeers = this.#links.connected().length > 0 && !this.#hasReferencePeer()
     const wanted = isForSyncPeers ? this.#unversionedPart(delta) : delta
     if (wanted === undefined || deltaSize(wanted) === 0) return
@@ -477,8 +492,8 @@ export class Gossip {
   }
 
   /**
-   * Sends a local update to every peer. Failed copies are repeated a few times, and then wait for
-   * the next round.
+   * Sends a local update to every peer. Failed sends are retried a few times, after which the
+   * update is queued for the next round.
    */
   #sendAtOnce(item: Outgoing, attempt: number): void {
     const peers = this.#links.connected()
@@ -497,13 +512,16 @@ export class Gossip {
     this.#cancels.add(cancel)
   }
 
-  // The bridge to peers without `sync/1`: nodes of the Python implementation.
+  // The bridge to peers without `sync/1`, which are nodes of the Python implementation.
 
   #hasReferencePeer(): boolean {
     return this.#links.connectedWith('sync/1').length < this.#links.connected().length
   }
 
-  /** At those peers, entries stay alive only if they are announced again. */
+  /**
+   * Announces the entries of versioned owners again to peers without `sync/1`, where they would
+   * otherwise expire.
+   */
   #announceVersionedAgain(): void {
     if (!this.#hasReferencePeer()) return
     const { clusterId, env } = this.#deps
@@ -523,9 +541,10 @@ export class Gossip {
   }
 
   /**
-   * Unix seconds of the last sign of life of a versioned owner, rounded down to quarters of the
-   * lifetime. Several nodes that announce the same owner then give the same time, and a node that
-   * receives it from all of them passes it on once.
+   * Returns the time of a versioned owner's last heartbeat in Unix seconds, rounded down to a
+   * multiple of a quarter of the TTL. Because of the rounding, nodes that announce the same owner
+   * use the same timestamp, so a node that hears from all of them forwards the announcement only
+   * once.
    */
   #aliveSince(owner: string): number | undefined {
     const ageMs = this.#catalog.beatAgeMs(owner)
@@ -536,7 +555,7 @@ export class Gossip {
 
   // Statistics
 
-  /** In the protocol's format. */
+  /** Returns the statistics in the format that the protocol defines. */
   statistics() {
     const scheduler_stats = this.#scheduler.snapshot(this.#outbox.length)
     const filter_stats = this.#filter.snapshot()
@@ -558,7 +577,7 @@ export class Gossip {
         ...this.#stats,
         messages_filtered: filter_stats.filtered_count,
         gossip_cycles,
-        /** Peers that were sent a snapshot. */
+        /** The number of peers that were sent a snapshot. */
         anti_entropy_runs: this.#snapshots.snapshot().peers_served,
         messages_created: this.#messages.created,
       },

@@ -1,7 +1,7 @@
 /**
- * How many hops an update may take: enough for the size of the fabric, which is estimated from the
- * number of peers.
- * @param base hops of a small fabric
+ * Returns the hop limit of an update. It grows with the size of the fabric, which is estimated from
+ * the number of peers.
+ * @param base The hop limit in a small fabric.
  */
 export function adaptiveMaxHops(base: number, connectedPeers: number): number {
   if (connectedPeers <= 0) return base

@@ -1,6 +1,6 @@
 /**
- * What `membership_update`s and `state_update`s were about, for the statistics. No part of this
- * node uses what they say: they are only passed on.
+ * Tracks the nodes and keys mentioned in `membership_update` and `state_update` messages, for
+ * statistics only. This node forwards those messages but does not otherwise use their content.
  */
 import type { MembershipUpdate, StateUpdate } from '../../wire/index.ts'
 import { KNOWN_NODES_MAX, STATE_CHARACTERS_MAX, STATE_KEYS_MAX } from './constants.ts'
@@ -31,7 +31,7 @@ export class KnownNodes {
   }
 }
 
-/** At the limit, the one added longest ago is dropped. */
+/** Adds a member to a set. If the set is full, the least recently added member is dropped. */
 function addBounded(set: Set<string>, member: string, max: number): void {
   set.delete(member)
   if (set.size >= max) set.delete(set.keys().next().value as string)

@@ -1,5 +1,6 @@
 /**
- * Creates this node's own messages: each gets an id, the next sequence number and the vector clock.
+ * Creates this node's own messages, giving each an id, the next sequence number and the vector
+ * clock.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import {
@@ -18,7 +19,7 @@ export type PayloadOf<T extends GossipType> = Extract<GossipMessage, { message_t
 interface Travel {
   readonly ttl: number
   readonly maxHops: number
-  /** The message id; default: a new one. */
+  /** The message id. By default, a new one is generated. */
   readonly id?: string
 }
 
@@ -27,7 +28,10 @@ export class MessageFactory {
   readonly #nodeId: string
   readonly #log: LogScope
   readonly #clock: FabricClock
-  /** Starts at a number that no later process of this node repeats, however soon it starts. */
+  /**
+   * The next sequence number. It starts at the wall-clock time in milliseconds, so that a restarted
+   * process does not begin with the same number, however soon it starts.
+   */
   #sequence: number
   created = 0
 
@@ -52,7 +56,7 @@ export class MessageFactory {
     return message
   }
 
-  /** Size of a message besides its payload, with some room for its path. */
+  /** Returns the size of a message without its payload, plus an allowance for its path. */
   envelopeBytes(): number {
     const nothing = draftDelta().finish({ update_id: '', cluster_id: '', sent_at: 0 })
     const id = `${this.#nodeId}:node-snapshot:${'0'.repeat(26)}`

@@ -1,8 +1,8 @@
 /**
- * How messages are created and passed on.
+ * Creates messages and the copies of them that are forwarded.
  *
- * The creator sets the id, digest, payload and times of a message; sender, hop count, path and
- * clock describe the path of this copy.
+ * The creator sets a message's id, digest, payload and times. The sender, hop count, path and
+ * vector clock describe the route that a particular copy has taken.
  */
 import { createHash } from 'node:crypto'
 import { incrementClock } from '../../base/index.ts'
@@ -15,7 +15,7 @@ import {
 } from '../../wire/index.ts'
 import { GOSSIP_LIFETIME_SECONDS } from './constants.ts'
 
-/** Message types on which routing depends: sent to every peer, and first. */
+/** The message types that routing depends on. They are sent first, and to every peer. */
 const CONTROL_TYPES: ReadonlySet<GossipType> = new Set<GossipType>([
   'catalog_update',
   'route_advertisement',
@@ -29,8 +29,8 @@ export function isControl(message: { readonly message_type: GossipType }): boole
 }
 
 /**
- * First 8 hex digits of the MD5 over type, creator and sequence number. It distinguishes messages;
- * it protects nothing.
+ * Returns the first 8 hex digits of an MD5 hash of the type, creator and sequence number. The
+ * digest only tells messages apart and provides no security.
  */
 function gossipDigest(type: GossipType, creator: string, sequence: number): string {
   return createHash('md5')
@@ -39,7 +39,7 @@ function gossipDigest(type: GossipType, creator: string, sequence: number): stri
     .slice(0, 8)
 }
 
-/** What the creator of a message decides. */
+/** The fields that the creator of a message supplies. */
 export type NewMessage = Pick<
   GossipMessage,
   | 'created_at'
@@ -54,8 +54,8 @@ export type NewMessage = Pick<
 >
 
 /**
- * A message before its first hop. It must be {@link prepareCopy prepared} before it is sent, unless
- * it may not be passed on at all.
+ * Creates a message that has not made its first hop yet. It must be {@link prepareCopy prepared}
+ * before it is sent, unless it is not meant to be forwarded at all.
  */
 export function newMessage(given: NewMessage): GossipMessage {
   const { created_at, message_id, message_type, sender_id, sequence_number } = given
@@ -71,8 +71,9 @@ export function newMessage(given: NewMessage): GossipMessage {
 }
 
 /**
- * The copy that node `self` transmits. `holders` have the message already; they must not be among
- * the targets of the copy.
+ * Returns the copy of a message that node `self` sends.
+ * @param holders The nodes that already have the message. They must not be among the targets of the
+ *   copy.
  */
 export function prepareCopy(
   message: GossipMessage,
@@ -98,7 +99,7 @@ export function canTravel(
   return now <= message.expires_at && message.hop_count < message.max_hops && message.ttl > 0
 }
 
-/** The frame as a value: connections inside one process pass it directly. */
+/** A gossip frame as an object. In-process connections pass it on without encoding it. */
 export interface GossipFrame {
   readonly role: 'fabric-gossip'
   readonly payload: GossipMessage

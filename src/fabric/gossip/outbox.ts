@@ -1,30 +1,34 @@
 /**
- * Messages waiting to be passed on.
+ * The queue of messages waiting to be forwarded.
  *
- * Control messages of this node go first. Two catalog updates with one `update_id` are the same
- * news: the copy with fewer hops stays. An update is never dropped in favour of a different one.
+ * This node's own control messages go first. Two catalog updates with the same `update_id` are
+ * duplicates, and the copy with fewer hops is kept. An update is never dropped in favour of a
+ * different one.
  */
 import type { GossipMessage } from '../../wire/index.ts'
 import { isControl } from './message.ts'
 
 export interface Outgoing {
   readonly message: GossipMessage
-  /** Peers that have it: those that sent it, and those it was sent to already. */
+  /** The peers that have the message, because they sent it or have already been sent it. */
   readonly holders: Set<string>
-  /** Which peers it is for. */
+  /** The peers that the message is meant for. */
   readonly audience: Audience
 }
 
 /**
- * `unversioned`: every peer, but those that sync get only what has no versioned owner. `reference`:
- * peers that do not sync.
+ * The peers that a message is meant for. `unversioned` means every peer, except that peers that
+ * sync receive only the entries of unversioned owners. `reference` means only the peers that do not
+ * sync.
  */
 export type Audience = 'unversioned' | 'reference'
 
 export type Outbox = ReturnType<typeof createOutbox>
 
 export function createOutbox(capacity: number) {
-  /** In order: an addition and the removal that follows it must not change places. */
+  /**
+   * Both lanes are FIFO, because an addition and the removal that follows it must not be reordered.
+   */
   let urgent: Outgoing[] = []
   let normal: Outgoing[] = []
   const updates = new Map<string, Outgoing>()
@@ -49,11 +53,11 @@ export function createOutbox(capacity: number) {
     get length(): number {
       return urgent.length + normal.length
     },
-    /** Catalog updates among them. */
+    /** The number of queued messages that are catalog updates. */
     get catalogUpdates(): number {
       return catalogUpdates
     },
-    /** False when there was no room. */
+    /** Queues a message. Returns false if the outbox is full. */
     put(item: Outgoing): boolean {
       const key = coalescingKey(item)
       const queued = key === undefined ? undefined : updates.get(key)
@@ -68,7 +72,7 @@ export function createOutbox(capacity: number) {
       if (key !== undefined) updates.set(key, item)
       return true
     },
-    /** Removes and returns the first `count`. */
+    /** Removes and returns the first `count` messages. */
     take(count: number): Outgoing[] {
       const taken = urgent.splice(0, count)
       taken.push(...normal.splice(0, count - taken.length))

@@ -1,4 +1,4 @@
-/** What gossip needs of the rest of the node. */
+/** The dependencies that gossip needs from the rest of the node. */
 import type { Env } from '../../base/index.ts'
 import type { Diagnostics } from '../../telemetry/index.ts'
 import type { GossipMessage, GossipType, SwimMessage } from '../../wire/index.ts'
@@ -14,14 +14,14 @@ export interface GossipDeps {
   readonly links: MeshLinks
   readonly catalog: Catalog
   readonly diagnostics: Pick<Diagnostics, 'enabled' | 'line'>
-  /** Messages of failure detection, which are never passed on. */
+  /** Receives the failure detector's messages, which are never forwarded. */
   onSwim(from: string, message: SwimMessage): void
 }
 
 /**
- * Called for every new message of a type. `from` is the peer that sent it, which need not be its
- * creator.
- * @returns `keep`: the message is not passed on; otherwise it is
+ * Called for every new message of a type. `from` is the peer that sent the message, which is not
+ * necessarily its creator.
+ * @returns `keep` to prevent the message from being forwarded, or undefined to forward it.
  */
 export type GossipHandler<T extends GossipType = GossipType> = (
   message: Extract<GossipMessage, { message_type: T }>,

@@ -1,6 +1,6 @@
 /**
- * Remembers messages and which nodes have them: a message is passed on once, and never to a node
- * that has it.
+ * Remembers messages and the nodes that have them, so that a message is forwarded only once and
+ * never to a node that already has it.
  */
 import type { Env } from '../../base/index.ts'
 import type { GossipMessage } from '../../wire/index.ts'
@@ -21,18 +21,21 @@ export type RememberedMessages = ReturnType<typeof createRememberedMessages>
 export function createRememberedMessages(clock: Env['clock']) {
   const messages = new Map<string, Remembered>()
   return {
-    /** The nodes that have a message; undefined when it is new. */
+    /** Returns the nodes that have a message, or undefined if the message is new. */
     holders: (messageId: string) => messages.get(messageId)?.holders,
     /**
-     * @param from the node it came from.
-     * @returns the nodes that have it, for the sender to extend
+     * Remembers a new message.
+     * @param from The node that the message came from.
+     * @returns The set of nodes that have the message. The caller adds each peer that it sends the
+     *   message to.
      */
     add(message: GossipMessage, from: string): Set<string> {
       const passed = message.propagation_path
         .slice(0, HOLDERS_MAX)
         .filter(({ length }) => length <= HOLDER_CHARACTERS_MAX)
       const holders = new Set([from, message.sender_id, ...passed])
-      // The creator's clock may be wrong: a message is remembered no longer than its own lifetime.
+      // The creator's clock may be wrong, so cap the remaining time at the message's total
+      // lifetime.
       const lifeSeconds = Math.min(
         message.expires_at - message.created_at,
         message.expires_at - clock.wall(),

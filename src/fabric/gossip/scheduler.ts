@@ -1,8 +1,8 @@
 /**
- * When to pass messages on, and how many at once.
+ * Decides when messages are forwarded, and how many at a time.
  *
- * The interval falls while the queue is long and rises while it is short, between a tenth and ten
- * times the configured one.
+ * The interval shrinks while the queue is long and grows while it is short. It stays between a
+ * tenth of and ten times the configured interval.
  */
 import type { Clock } from '../../base/index.ts'
 import { BYTES_PER_MESSAGE_ESTIMATE, GOSSIP_STRATEGY } from './constants.ts'
@@ -10,12 +10,15 @@ import type { GossipDeps } from './ports.ts'
 
 const QUEUE_LONG = 10
 const QUEUE_SHORT = 3
-/** Cycles whose bandwidth is averaged. */
+/** The number of cycles over which the bandwidth is averaged. */
 const BANDWIDTH_SAMPLES = 100
-/** Timers may fire a rounding early. */
+/** The tolerance for timers that fire slightly early because of rounding. */
 const EARLY_MS = 0.5
 
-/** The interval after one that found `pending` messages in the queue; both in seconds. */
+/**
+ * Returns the next interval, given the current one and the number of `pending` messages. Intervals
+ * are in seconds.
+ */
 function nextInterval(interval: number, base: number, pending: number): number {
   if (pending > QUEUE_LONG) return Math.max(interval * 0.8, base * 0.1)
   if (pending < QUEUE_SHORT) return Math.min(interval * 1.2, base * 10)
@@ -23,8 +26,8 @@ function nextInterval(interval: number, base: number, pending: number): number {
 }
 
 /**
- * How many of `pending` messages one cycle takes, with `peers` connected: more per peer the longer
- * the queue is.
+ * Returns the maximum number of messages that one cycle takes from the queue. The longer the queue,
+ * the more messages are taken per connected peer.
  */
 export function dequeueBudget(peers: number, pending: number): number {
   if (peers <= 0) return 0
@@ -37,7 +40,7 @@ export function dequeueBudget(peers: number, pending: number): number {
 }
 
 export interface SchedulerOptions {
-  /** Seconds. */
+  /** The base interval between cycles, in seconds. */
   readonly interval: number
   readonly fanout: number
 }
@@ -60,7 +63,7 @@ export function createScheduler(
   }
 
   return {
-    /** Whether a cycle is due with this many messages waiting. */
+    /** Returns true if a cycle is due, given the number of waiting messages. */
     shouldGossip(pending: number): boolean {
       const elapsed =
         lastMs === Number.NEGATIVE_INFINITY
@@ -87,7 +90,7 @@ export function createScheduler(
       )
       return interval
     },
-    /** Makes the next cycle due at once. */
+    /** Makes the next cycle due immediately. */
     hurry(): void {
       lastMs = Number.NEGATIVE_INFINITY
       lastWall = 0
@@ -105,7 +108,7 @@ export function createScheduler(
           `pending_after=${pendingAfter} cycles_before=${cycles - 1} cycles_after=${cycles} last_gossip_time=${lastWall.toFixed(6)}`,
       )
     },
-    /** The queue changed outside a cycle. */
+    /** Writes a diagnostic line about a change of the queue outside a cycle. */
     updatePending(pendingBefore: number, pendingAfter: number): void {
       line(
         () =>
@@ -119,12 +122,14 @@ export function createScheduler(
       strategy: GOSSIP_STRATEGY,
       gossip_cycles: cycles,
       pending_messages: pending,
-      /** Bytes per cycle, over the latest hundred cycles; an estimate from message counts. */
+      /**
+       * The average bytes per cycle over the last hundred cycles, estimated from message counts.
+       */
       avg_bandwidth_usage:
         bandwidth.length === 0
           ? 0
           : bandwidth.reduce((sum, bytes) => sum + bytes, 0) / bandwidth.length,
-      /** Unix seconds; 0 before the first cycle. */
+      /** The time of the last cycle in Unix seconds, or 0 before the first cycle. */
       last_gossip_time: lastWall,
     }),
   }

@@ -1,10 +1,10 @@
 /**
- * Sends the whole catalog to a single peer: when it connects, and when nodes are missing from its
- * view.
+ * Sends snapshots of the catalog to individual peers. A peer is sent the whole catalog when it
+ * connects, and the list of nodes while this node's view of the fabric is incomplete.
  *
- * A snapshot is one or several `catalog_update`s that are not passed on. Requests are collected:
- * peers that ask while one is being prepared get the same. Peers that sync records get only the
- * entries of nodes without a versioned record.
+ * A snapshot consists of one or more `catalog_update` messages that are not forwarded. Requests are
+ * batched, so peers that are waiting at the same time receive the same snapshot. Peers that sync
+ * records receive only the entries of nodes without a versioned record.
  */
 import type { LogScope } from '../../base/index.ts'
 import type { OutboundObject } from '../../transport/index.ts'
@@ -20,7 +20,7 @@ import type { GossipDeps } from './ports.ts'
 export interface SnapshotParts {
   readonly messages: MessageFactory
   readonly outbox: Pick<Outbox, 'catalogUpdates'>
-  /** Of gossip as a whole. */
+  /** The counters shared with the rest of gossip. */
   readonly stats: Record<'messages_sent' | 'unicast_messages' | 'total_messages_sent', number>
   readonly aliveSince: (nodeId: string) => number | undefined
 }
@@ -35,15 +35,15 @@ export class CatalogSnapshots {
   readonly #waiting = new Set<string>()
   #cancelFlush: (() => void) | undefined
   #flushes = 0
-  /** Place of the next peer that gets a list of nodes. */
+  /** The index of the next peer in the rotation that is sent the list of nodes. */
   #cursor = 0
   readonly #counts = {
     requested: 0,
     peers_served: 0,
     frames_sent: 0,
-    /** Peers that disappeared, or could not receive all of it. */
+    /** The number of peers that disconnected or could not be sent the whole snapshot. */
     failed: 0,
-    /** Entries left out because they were too large for any frame. */
+    /** The number of entries omitted because they were too large for any frame. */
     oversized_entries: 0,
   }
 
@@ -53,7 +53,7 @@ export class CatalogSnapshots {
     this.#log = deps.env.log.scope('fabric.gossip')
   }
 
-  /** Sends the whole catalog to a peer, soon. */
+  /** Schedules a snapshot of the whole catalog for a peer. */
   request(peer: string): void {
     this.#counts.requested++
     this.#waiting.add(peer)
@@ -65,9 +65,10 @@ export class CatalogSnapshots {
   }
 
   /**
-   * Sends the nodes of the catalog to the next few peers in turn, while nodes are missing.
-   * @param targetHint estimated number of nodes in the fabric
-   * @param known how many this node knows; both without itself
+   * While this node knows fewer nodes than expected, sends the catalog's node descriptors to the
+   * next few peers in rotation.
+   * @param targetHint The estimated number of other nodes in the fabric.
+   * @param known The number of other nodes that this node knows.
    */
   sendNodes(targetHint: number, known: number): void {
     const gap = targetHint - known
@@ -113,8 +114,8 @@ export class CatalogSnapshots {
   }
 
   /**
-   * Peers of one kind with the same limit get the same frames, which are made when the first of
-   * them needs them.
+   * Sends a snapshot to several peers. Peers with the same sync support and the same size limit
+   * share their frames, which are built on first use.
    */
   #send(peers: readonly string[], what: SnapshotKind): void {
     const { catalog, clusterId, env, links } = this.#deps
@@ -198,7 +199,7 @@ export class CatalogSnapshots {
 
 const CATALOG_UPDATE_PREFIX = { snapshot: 'catalog-snapshot', 'node-snapshot': 'node-snapshot' }
 
-/** With more queued catalog updates per peer than this, no lists of nodes are sent. */
+/** Returns the backlog of catalog updates per peer above which no node lists are sent. */
 function nodeSnapshotBacklogMax(targetHint: number, gap: number): number {
   const base = Math.max(2, Math.sqrt(targetHint))
   return base + Math.min(Math.sqrt(gap), base)

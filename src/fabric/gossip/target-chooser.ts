@@ -1,12 +1,12 @@
 /**
- * Selects `fanout` peers for messages that not every peer needs: those that were selected longest
- * ago, in random order.
+ * Selects `fanout` peers for messages that not every peer needs. It picks the least recently
+ * selected peers and breaks ties at random.
  */
 import type { Random } from '../../base/index.ts'
 
 export class TargetChooser {
   readonly #random: Random
-  /** When each peer was last selected, counted in selections. */
+  /** For each peer, the value of `#choices` when the peer was last selected. */
   readonly #lastChosen = new Map<string, number>()
   #choices = 0
 
@@ -14,7 +14,7 @@ export class TargetChooser {
     this.#random = random
   }
 
-  /** At most `fanout` of `peers`. */
+  /** Returns at most `fanout` of the given peers. */
   choose(peers: readonly string[], fanout: number): string[] {
     this.#choices++
     const chosen = this.#random
@@ -25,7 +25,7 @@ export class TargetChooser {
     return chosen
   }
 
-  /** Drops the state about a peer. */
+  /** Drops the state kept about a peer. */
   forget(peer: string): void {
     this.#lastChosen.delete(peer)
   }

@@ -1,26 +1,27 @@
-/** Numbers of the links between hubs and leaves, each with its unit and reason. */
+/** Constants for the links between hubs and leaves, each with its unit and reason. */
 
-/** Hubs that a cluster is linked to: one more than it needs. */
+/** The number of hubs that a cluster links to, which is one more than it needs. */
 export const HUBS_LINKED = 2
-/** How often both ends of such a link show that they are alive, ms. */
+/** The interval at which both ends of a hub link send heartbeats, in milliseconds. */
 export const HEARTBEAT_INTERVAL_MS = 1_000
 /**
- * A link is closed after this many intervals without a sign, so that calls leave a frozen hub
- * within five seconds. A process that stands still for a moment, as for a garbage collection, keeps
- * its links.
+ * A link is closed after this many intervals without a heartbeat, so that calls move away from a
+ * frozen hub within five seconds. A process that pauses briefly, for example for garbage
+ * collection, keeps its links.
  */
 export const MISSED_HEARTBEATS_MAX = 4
 /**
- * Unsent bytes from which on a link is busy: as long as they become fewer, the other end is alive,
- * and its signs may wait behind messages.
+ * A link with at least this many unsent bytes counts as busy. As long as that backlog shrinks, the
+ * other end is considered alive, because its heartbeats may be queued behind other messages.
  */
 export const BUSY_BYTES = 1024 * 1024
 /**
- * A cluster that lacks a hub turns to the next one in its order after this many intervals: most
- * links that break are back at once.
+ * A cluster that has lost a hub waits this many heartbeat intervals before turning to the next hub
+ * in its order, because most broken links are restored immediately.
  */
 export const REPLACEMENT_INTERVALS = 2
 /**
- * With its usual hubs back for this many intervals, a cluster leaves those that stood in for them.
+ * Once its usual hubs have been back for this many heartbeat intervals, a cluster disconnects from
+ * their replacements.
  */
 export const FAILBACK_INTERVALS = 30

@@ -1,6 +1,6 @@
 /** Positions of hubs and clusters, and the distance between them. */
 
-/** Degrees. */
+/** A geographic position, in degrees. */
 export interface Coordinates {
   readonly latitude: number
   readonly longitude: number
@@ -8,7 +8,7 @@ export interface Coordinates {
 
 const EARTH_RADIUS_KM = 6_371
 
-/** Kilometres along the surface (haversine formula). */
+/** Returns the great-circle distance in kilometres, using the haversine formula. */
 export function greatCircleKm(a: Coordinates, b: Coordinates): number {
   const latitudes = Math.sin(radians(b.latitude - a.latitude) / 2)
   const longitudes = Math.sin(radians(b.longitude - a.longitude) / 2)

@@ -1,6 +1,6 @@
 /**
- * The rules of a hierarchy of hubs in three tiers, as pure functions: which hubs a message passes
- * between two places, and how good that way is.
+ * The rules of a three-tier hub hierarchy, as pure functions. They determine which hubs a message
+ * passes through between two locations, and how good that route is.
  *
  *     const route = hubRoute(hubs, { region: 'eu', coordinates: oslo },
  *       { region: 'us', coordinates: boston })
@@ -20,14 +20,17 @@ export interface HierarchyHub extends HubPlace {
   readonly id: string
   readonly tier: HubTier
   readonly isHealthy: boolean
-  /** 0 to 1; see {@link hubUtilization}. */
+  /** The hub's utilization, from 0 to 1. See {@link hubUtilization}. */
   readonly utilization: number
-  /** Clusters of a local hub; child hubs of others. */
+  /**
+   * The number of clusters attached to a local hub, or the number of child hubs of a regional or
+   * global hub.
+   */
   readonly members: number
   readonly membersMax: number
   readonly latencyMs: number
   readonly bandwidthMbps: number
-  /** Share of the messages that it passes on, 0 to 1. */
+  /** The fraction of messages that the hub forwards successfully, from 0 to 1. */
   readonly reliability: number
 }
 
@@ -52,12 +55,14 @@ export interface HubLoad {
   readonly outMbps: number
 }
 
-/** The share of the scarcest resource, 0 to 1. */
+/** Returns the utilization of a hub's most heavily used resource, from 0 to 1. */
 export function hubUtilization({ cpuPercent, inMbps, memoryGb, outMbps }: HubLoad): number {
   return Math.min(1, Math.max(cpuPercent / 100, memoryGb / 32, Math.max(inMbps, outMbps) / 10_000))
 }
 
-/** Equal, or one contains the other: `eu` and `eu-west`. */
+/**
+ * Returns true if two region names are equal or one contains the other, such as `eu` and `eu-west`.
+ */
 function areRegionsRelated(a: string, b: string): boolean {
   return a.includes(b) || b.includes(a)
 }
@@ -83,9 +88,9 @@ const UPPER_SCORES: Readonly<Record<HubStrategy, (merits: Merits) => number>> = 
 }
 
 /**
- * The hub of a tier for a place. Hubs of related regions come first; without any, all others will
- * do.
- * @returns undefined when none is healthy and below the load limit
+ * Selects the best hub of a tier for a location. Hubs in related regions are preferred. If there
+ * are none, all hubs of the tier are considered.
+ * @returns The hub, or undefined if no hub is both healthy and below the load limit.
  */
 export function selectHub(
   hubs: readonly HierarchyHub[],
@@ -123,16 +128,21 @@ export interface HubRoute {
   readonly distanceKm: number
   readonly crossesRegions: boolean
   readonly crossesContinents: boolean
-  /** The hub of the highest tier. */
+  /** The hub with the highest tier on the route. */
   readonly bottleneck: HierarchyHub
 }
 
-/** Farther apart than this, two regions are on different continents, km. */
+/**
+ * Two regions that are farther apart than this, in kilometres, count as being on different
+ * continents.
+ */
 const CONTINENT_KM = 5000
 const TIER_RANK: Readonly<Record<HubTier, number>> = { local: 0, regional: 1, global: 2 }
 
 /**
- * @returns undefined when a tier has no hub, or the way is longer or slower than the policy allows
+ * Computes the route through the hubs between two locations.
+ * @returns The route, or undefined if a required tier has no hub or the route exceeds the policy's
+ *   hop or latency limit.
  */
 export function hubRoute(
   hubs: readonly HierarchyHub[],
@@ -172,7 +182,7 @@ export function hubRoute(
   }
 }
 
-/** Higher is better. */
+/** Scores a route. A higher score is better. */
 export function hubRouteScore({
   crossesContinents,
   crossesRegions,

@@ -1,6 +1,6 @@
 /**
- * What a node is by the list of hubs, which is the same on all nodes: one of the hubs, or a node
- * that turns to them.
+ * A node's role, derived from the list of hubs, which is the same on all nodes. A node is either
+ * one of the hubs or a leaf that uses them.
  */
 import { hash64, isSameNodeUrl, mixed32 } from '../../base/index.ts'
 import { compareCodePoints } from '../../wire/index.ts'
@@ -8,15 +8,18 @@ import { HUBS_LINKED } from './constants.ts'
 
 export type HubRole = 'hub' | 'leaf'
 
-/** @param ownUrls the node's id and advertised URLs; undefined: there are no hubs */
+/**
+ * Returns this node's role, or undefined if no hubs are configured.
+ * @param ownUrls The node's id and its advertised URLs.
+ */
 export function hubRole(hubs: readonly string[], ownUrls: readonly string[]): HubRole | undefined {
   if (hubs.length === 0) return undefined
   return hubs.some((hub) => ownUrls.some((url) => isSameNodeUrl(hub, url))) ? 'hub' : 'leaf'
 }
 
 /**
- * Hubs that a node links to from its start on: all others if it is one, else the first two of its
- * cluster's order.
+ * Returns the hubs that a node links to at startup. A hub links to all other hubs, and a leaf links
+ * to the first two in its cluster's order.
  */
 export function hubSeeds(
   role: HubRole,
@@ -31,9 +34,9 @@ export function hubSeeds(
 }
 
 /**
- * The hubs in the order in which a cluster turns to them (rendezvous hashing). All its nodes have
- * the same order, clusters spread evenly, and if a hub is added or removed, only the clusters that
- * use it change theirs.
+ * Returns the hubs in a cluster's order of preference, using rendezvous hashing. All nodes of a
+ * cluster get the same order, and clusters are spread evenly over the hubs. Adding or removing a
+ * hub affects only the clusters that use that hub.
  */
 export function hubsInOrder(clusterId: string, hubs: readonly string[]): readonly string[] {
   const [own] = hash64(clusterId)

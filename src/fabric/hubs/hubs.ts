@@ -1,20 +1,23 @@
 /**
- * Hubs: how hundreds of clusters reach each other without each of them hearing of all others.
+ * Hubs let hundreds of clusters reach each other without every cluster having to know about all the
+ * others.
  *
- * Hubs are linked to each other and know everything: they are ordinary nodes of a mesh, only a
- * small one. A node of any other cluster is a *leaf*. It links to two hubs and sends them its own
- * record. Of what they know they send it nothing but their own. What a leaf cannot find in its
- * cluster it hands to a hub.
+ * The hubs are ordinary nodes of a small mesh: they are linked to each other and hold the whole
+ * catalog. A node of any other cluster is a *leaf*. A leaf links to two hubs and sends them its own
+ * record. Each hub sends back only its own record, not the rest of its catalog. A leaf forwards to
+ * a hub whatever it cannot serve within its own cluster.
  *
- *     const hubs = new Hubs({ env, links, ... },
- *       { role: 'leaf', nodeId, clusterId, hubs, seeds: hubSeeds('leaf', clusterId, hubs, []) })
- *     // linked nodes that share the whole catalog, news of members, and routes
+ *     const hubs = new Hubs({ env, links, ... }, {
+ *       role: 'leaf', nodeId, clusterId, hubs, seeds: hubSeeds('leaf', clusterId, hubs, []),
+ *     })
+ *     // linked nodes that share the whole catalog, membership events and routes
  *     hubs.meshLinks.connected()
- *     hubs.uplinks()                // on a leaf: the linked hubs, the one to use first
+ *     hubs.uplinks()  // on a leaf: the linked hubs, with the preferred one first
  *
- * Both ends of a link with a hub send a heartbeat every second, and close the link if the other end
- * is silent: a frozen hub would keep its links open for minutes. A link over which a large message
- * passes is not silent, though the heartbeats wait behind it.
+ * Both ends of a hub link send a heartbeat every second and close the link if the other end goes
+ * silent, because a frozen hub would otherwise keep its links open for minutes. A link that is
+ * transferring a large message does not count as silent, even though the heartbeats are queued
+ * behind the message.
  */
 import { type Cancel, type Env, isSameNodeUrl, type LogScope } from '../../base/index.ts'
 import type { MeshLinks, PeerSender } from '../peers/links.ts'
@@ -38,15 +41,15 @@ import {
 export interface HubsDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly links: PeerSender
-  /** The node id behind a configured URL; the URL itself while that is not known. */
+  /** Returns the node id behind a configured URL, or the URL itself while the id is unknown. */
   resolve(url: string): string
-  /** Sends these nodes the stamp of the own record, which is the heartbeat. */
+  /** Sends the given peers the stamp of this node's record, which serves as the heartbeat. */
   sendHeartbeat(peers: readonly string[]): void
-  /** Sends these leaves the list of hubs that this one is linked to. */
+  /** Sends the given leaves the list of hubs that this hub is linked to. */
   sendLinkedHubs(leaves: readonly string[], hubs: readonly string[]): void
-  /** Makes a link; does nothing while one is being made. */
+  /** Opens a link to a URL. Does nothing if a dial is already in progress. */
   dial(url: string): void
-  /** Closes the links to a node that is silent. */
+  /** Closes the links to a node that has stopped sending heartbeats. */
   giveUp(nodeId: string, reason: string): void
   /** Closes the links to a hub that is no longer needed. */
   leave(nodeId: string, reason: string): void
@@ -56,34 +59,34 @@ export interface HubsOptions {
   readonly role: HubRole
   readonly nodeId: string
   readonly clusterId: string
-  /** As configured. */
+  /** The hub URLs, as configured. */
   readonly hubs: readonly string[]
-  /** See {@link hubSeeds}. */
+  /** The hubs that this node links to at startup. See {@link hubSeeds}. */
   readonly seeds: readonly string[]
 }
 
-/** A hub from the view of this node. */
+/** A hub as seen by this node. */
 export interface HubView {
   readonly url: string
   readonly node_id: string
   readonly linked: boolean
   readonly health_score: number
-  /** Heartbeats that were missing in a row. */
+  /** The number of consecutive missed heartbeats. */
   readonly failures: number
-  /** Unix seconds; null: neither was it linked nor lost yet. */
+  /** When the hub was last linked or lost, in Unix seconds. Null if it has never been linked. */
   readonly since: number | null
 }
 
 /** A cluster that uses a hub. */
 export interface HubCluster {
   readonly cluster_id: string
-  /** That are linked. */
+  /** The number of the cluster's nodes that are linked to the hub. */
   readonly nodes: number
-  /** The hubs that it uses as long as it can, in its order. */
+  /** The hubs that the cluster uses whenever they are reachable, in its order of preference. */
   readonly usual: readonly string[]
   /**
-   * Of the hub that was asked in that order, from 0: beyond the usual ones it stands in for one of
-   * them.
+   * The zero-based position of the reporting hub in the cluster's order of preference. A position
+   * beyond the `usual` hubs means that it is replacing one of them.
    */
   readonly place: number
 }
@@ -92,15 +95,15 @@ export interface HubsSnapshot {
   readonly role: HubRole
   readonly hubs_configured: number
   readonly hubs_linked: number
-  /** Nodes of other clusters that use this hub. */
+  /** The number of nodes of other clusters that use this hub. */
   readonly leaves_linked: number
   readonly hubs_registered: number
   readonly hubs_deregistered: number
   readonly leaves_registered: number
   readonly leaves_deregistered: number
-  /** Links that were closed because the other end was silent. */
+  /** The number of links closed because the other end stopped sending heartbeats. */
   readonly links_given_up: number
-  /** Times the first choice of a leaf became another hub. */
+  /** The number of times that this leaf's preferred hub changed. */
   readonly takeovers: number
 }
 
@@ -111,7 +114,7 @@ interface Registered {
 }
 
 export class Hubs {
-  /** The links of this node without those between a leaf and a hub. */
+  /** This node's links, excluding those between a leaf and a hub. */
   readonly meshLinks: MeshLinks
 
   readonly #deps: HubsDeps
@@ -121,13 +124,13 @@ export class Hubs {
   /** All hubs, in the order in which this cluster uses them. */
   readonly #order: readonly string[]
   readonly #registry = new Map<string, Registered>()
-  /** Heartbeats that were missing in a row, by linked node. */
+  /** The number of consecutive missed heartbeats of each linked node. */
   readonly #missedHeartbeats = new Map<string, number>()
-  /** What had passed over a silent link at the last look. */
+  /** The byte counts of each link with missed heartbeats, as of the last check. */
   readonly #traffic = new Map<string, { readonly received: number; readonly waiting: number }>()
   #uplinks: readonly string[] = []
   #publicationHubs: readonly string[] = []
-  /** On a leaf: the hubs that each of its hubs is linked to. */
+  /** On a leaf, the other hubs that each of its hubs is linked to. */
   readonly #hubsLinkedTo = new Map<string, readonly string[]>()
   #isOwnNameReported = false
   #intervalsWithoutHub = 0
@@ -141,7 +144,10 @@ export class Hubs {
     links_given_up: 0,
     takeovers: 0,
   }
-  /** By the list they were made of, which the links keep until it changes. */
+  /**
+   * Caches the results of `#withoutLeafLinks` by their input array. The links return the same array
+   * until its content changes.
+   */
   #meshLists = new WeakMap<readonly string[], readonly string[]>()
 
   constructor(deps: HubsDeps, options: HubsOptions) {
@@ -166,7 +172,7 @@ export class Hubs {
     return this.#options.role
   }
 
-  /** Whether a link is one between a leaf and a hub. */
+  /** Returns true if the link to this node connects a leaf and a hub. */
   isLeafLink(id: string): boolean {
     return (
       this.#deps.links.clusterOf(id) !== this.#options.clusterId &&
@@ -179,8 +185,8 @@ export class Hubs {
   }
 
   /**
-   * Whether a linked node of the own cluster is a hub: then all its nodes know everything, and use
-   * no other hub.
+   * Returns true if a linked node of this cluster is a hub. In that case, all nodes of the cluster
+   * hold the whole catalog and use no other hub.
    */
   hasOwnHub(): boolean {
     return this.#deps.links
@@ -189,34 +195,38 @@ export class Hubs {
   }
 
   /**
-   * The hubs that this leaf can use now, the first one first. Empty on a hub, and in the cluster of
-   * one, where all nodes know everything.
+   * Returns the hubs that this leaf can currently use, with the preferred one first. The list is
+   * empty on a hub and in a hub's cluster, where all nodes hold the whole catalog.
    */
   uplinks(): readonly string[] {
     return this.#uplinks
   }
 
   /**
-   * The first of them, for a message that has passed these nodes; undefined also if it comes from a
-   * hub: no leaf passes on between hubs.
+   * Returns the preferred hub for a message that has passed through the `visited` nodes. Returns
+   * undefined if there is no uplink or the message has already been through a hub, because a leaf
+   * never relays between hubs.
    */
   uplinkFor(visited: readonly string[]): string | undefined {
     return visited.some((id) => this.isHub(id)) ? undefined : this.#uplinks[0]
   }
 
-  /** Those that get a publication: the first one, and all while they are split from each other. */
+  /**
+   * Returns the hubs that are sent a publication. That is normally only the preferred hub, but all
+   * uplinks while the hubs are partitioned from each other.
+   */
   publicationHubs(): readonly string[] {
     return this.#publicationHubs
   }
 
-  /** A hub is linked to these others. */
+  /** Records which other hubs a hub reports being linked to. */
   linkedHubsReceived(hub: string, others: readonly string[]): void {
     if (!this.isHub(hub)) return
     this.#hubsLinkedTo.set(hub, others)
     this.#chooseUplinks()
   }
 
-  /** Whether this node links to another cluster's node by itself. */
+  /** Returns true if this node may dial the given node of another cluster on its own initiative. */
   mayDial(id: string): boolean {
     return (
       this.#isConfigured(id) &&
@@ -266,7 +276,7 @@ export class Hubs {
     this.#cancel = undefined
   }
 
-  /** The hubs in the order in which this node uses them. */
+  /** Describes the hubs, in the order in which this node uses them. */
   explain(): readonly HubView[] {
     return (this.#options.role === 'hub' ? this.#options.seeds : this.#order).map((url) => {
       const id = this.#deps.resolve(url)
@@ -283,12 +293,12 @@ export class Hubs {
     })
   }
 
-  /** Other clusters that use this hub. */
+  /** Returns the other clusters that use this hub. */
   clusters(): readonly HubCluster[] {
     return [...Map.groupBy(this.#linkedLeaves(), (id) => this.#deps.links.clusterOf(id) ?? '')].map(
       ([cluster, nodes]) => {
         const wanted = hubsInOrder(cluster, this.#options.hubs)
-        // All but this one are seeds of a hub.
+        // A hub's seeds are all the other hubs, so the one that is not a seed is this hub.
         const place = wanted.findIndex((hub) => !this.#options.seeds.includes(hub))
         return {
           cluster_id: cluster,
@@ -318,7 +328,7 @@ export class Hubs {
     return this.#placeOf(id, this.#options.seeds) !== -1
   }
 
-  /** Of a node in a list of URLs; -1: it is not there. */
+  /** Returns the index of a node in a list of URLs, or -1 if it is not in the list. */
   #placeOf(id: string, hubs: readonly string[]): number {
     return hubs.findIndex((hub) => this.#deps.resolve(hub) === id || isSameNodeUrl(hub, id))
   }
@@ -341,7 +351,10 @@ export class Hubs {
       )
   }
 
-  /** Healthy hubs come first, then the order of the cluster decides. */
+  /**
+   * Recomputes the uplinks. Healthy hubs come first, and ties follow the cluster's order of
+   * preference.
+   */
   #chooseUplinks(): void {
     const [before] = this.#uplinks
     const needsNone = this.#options.role === 'hub' || this.hasOwnHub()
@@ -369,7 +382,10 @@ export class Hubs {
       )
   }
 
-  /** Both ends have to agree on this: each expects heartbeats of the other. */
+  /**
+   * Returns true if heartbeats are exchanged with this node. Both ends must reach the same answer,
+   * because each expects heartbeats from the other.
+   */
   #isPartner(id: string): boolean {
     return this.isLeafLink(id) || (this.#options.role === 'hub' && this.isHub(id))
   }
@@ -377,7 +393,8 @@ export class Hubs {
   #register(id: string): void {
     if (!this.#isPartner(id)) return
     this.#missedHeartbeats.set(id, 0)
-    // What it lacks it asks for at once.
+    // The heartbeat carries this node's stamp, so the peer can immediately request whatever it
+    // lacks.
     this.#deps.sendHeartbeat([id])
     if (this.isHub(id)) {
       this.#counts.hubs_registered++
@@ -401,8 +418,8 @@ export class Hubs {
   }
 
   /**
-   * Sends leaves how far this hub reaches.
-   * @param changed who came or went
+   * Tells leaves which other hubs this hub is linked to.
+   * @param changed The node that was just linked or lost.
    */
   #announceLinkedHubs(changed: string, isHubChange: boolean): void {
     if (this.#options.role !== 'hub') return
@@ -414,7 +431,10 @@ export class Hubs {
       )
   }
 
-  /** Whether something arrives from a node, or a large backlog for it shrinks. */
+  /**
+   * Returns true if bytes have arrived from a node since the last check, or a large send backlog to
+   * it has shrunk.
+   */
   #isBusy(id: string): boolean {
     const before = this.#traffic.get(id)
     const now = {
@@ -468,7 +488,7 @@ export class Hubs {
     )
   }
 
-  /** Keeps a leaf linked to two hubs, its usual ones if they can be reached. */
+  /** Keeps a leaf linked to two hubs, preferring its usual ones whenever they are reachable. */
   #dialMissingHubs(): void {
     const linked = this.#linkedHubs()
     const lacking = this.hasOwnHub() ? 0 : HUBS_LINKED - linked.length
@@ -477,7 +497,7 @@ export class Hubs {
       const spare = this.#order.filter(
         (hub) => !this.#isUsual(hub) && !linked.includes(this.#deps.resolve(hub)),
       )
-      // In turn: those that come first may be dead, too.
+      // Rotate through the spare hubs, because the first ones may be down too.
       const first = (this.#intervalsWithoutHub - REPLACEMENT_INTERVALS - 1) * lacking
       for (let i = 0; i < Math.min(lacking, spare.length); i++)
         this.#deps.dial(spare[(first + i) % spare.length] as string)

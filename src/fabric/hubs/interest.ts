@@ -1,4 +1,7 @@
-/** What the clusters of a hub subscribe to, taken together, and which of them want a topic. */
+/**
+ * Aggregates the subscriptions of a hub's clusters, and finds the clusters that subscribe to a
+ * topic.
+ */
 import { matchesTopicGlob } from '../../base/index.ts'
 import { compareCodePoints } from '../../wire/index.ts'
 
@@ -9,9 +12,9 @@ export interface AggregatedInterest {
   /** Number of clusters for each pattern. */
   readonly counts: ReadonlyMap<string, number>
   readonly total: number
-  /** Patterns of more than one cluster, the most frequent first. */
+  /** The patterns that more than one cluster subscribes to, with the most frequent first. */
   readonly popular: readonly string[]
-  /** Share of the patterns that is left when each is counted once. */
+  /** The number of distinct patterns divided by the total number of patterns. */
   readonly compressionRatio: number
 }
 
@@ -35,7 +38,10 @@ export function aggregateInterest(patternsOf: PatternsOf): AggregatedInterest {
   }
 }
 
-/** Those with a pattern that matches: `orders.*` wants `orders.new`. */
+/**
+ * Returns the ids of the clusters or child hubs that have a pattern matching the topic. For
+ * example, `orders.*` matches `orders.new`.
+ */
 export function interestedIn(topic: string, patternsOf: PatternsOf): readonly string[] {
   return [...patternsOf]
     .filter(([, patterns]) =>

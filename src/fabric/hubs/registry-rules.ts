@@ -1,7 +1,7 @@
 /**
- * The rules of a registry of hubs, as functions of what is known of each: whether a hub is healthy,
- * which ones to propose, and which one a cluster is assigned to. Scores and loads are between 0 and
- * 1.
+ * The rules of a hub registry, as pure functions of what is known about each hub. They decide
+ * whether a hub is healthy, which hubs to propose, and which hub a cluster is assigned to. Scores
+ * and loads range from 0 to 1.
  */
 import { type Coordinates, greatCircleKm } from './geography.ts'
 
@@ -9,18 +9,18 @@ export type HubTier = 'local' | 'regional' | 'global'
 
 export interface RegisteredHealth {
   readonly score: number
-  /** In a row. */
+  /** The number of consecutive failures. */
   readonly failures: number
 }
 
-/** A hub as it registered. Times are Unix seconds. */
+/** A hub's registration. Times are in Unix seconds. */
 export interface HubRegistration {
   readonly id: string
   readonly tier: HubTier
   readonly region: string
   readonly coordinates: Coordinates
   readonly lastHeartbeatAt: number
-  /** A hub without a heartbeat for this long has expired. */
+  /** The registration expires after this long without a heartbeat. */
   readonly ttlSeconds: number
   readonly load: number
   readonly health: RegisteredHealth
@@ -58,15 +58,18 @@ export function isHubHealthy(hub: HubRegistration, now: number): boolean {
 export interface HubQuery {
   readonly tier?: HubTier | undefined
   readonly region?: string | undefined
-  /** Only hubs near this place. */
+  /** Restricts the results to hubs near this location. */
   readonly coordinates?: Coordinates | undefined
-  /** Default 1000. */
+  /** The maximum distance from `coordinates`. Defaults to 1000. */
   readonly distanceKmMax?: number | undefined
-  /** Default 10. */
+  /** The maximum number of hubs returned. Defaults to 10. */
   readonly resultsMax?: number | undefined
 }
 
-/** Healthy hubs, the best first: by health, then load, then distance. */
+/**
+ * Returns the healthy hubs that match a query, best first. They are sorted by health, then load,
+ * then distance.
+ */
 export function discoverHubs(
   hubs: readonly HubRegistration[],
   { coordinates, distanceKmMax = 1000, region, resultsMax = 10, tier }: HubQuery,
@@ -92,7 +95,7 @@ export function discoverHubs(
 
 export type AssignmentStrategy = 'optimal' | 'proximity' | 'load_balanced' | 'health'
 
-/** Weights of health, nearness, free load and free capacity. */
+/** For each strategy, the weights of health, proximity, spare load and spare capacity. */
 const ASSIGNMENT_WEIGHTS: Readonly<
   Record<AssignmentStrategy, readonly [number, number, number, number]>
 > = {
@@ -102,7 +105,7 @@ const ASSIGNMENT_WEIGHTS: Readonly<
   health: [1, 0, 0, 0],
 }
 
-/** How good a hub is for a cluster at a distance. */
+/** Scores a hub for a cluster that is `km` kilometres away. A higher score is better. */
 export function assignmentScore(
   { health, load }: HubRegistration,
   km: number,
@@ -112,13 +115,13 @@ export function assignmentScore(
   return ofHealth * health.score + ofDistance / (1 + km / 1000) + (ofLoad + ofCapacity) * (1 - load)
 }
 
-/** Where hubs for a cluster are looked for, one after the other. */
+/** The searches for a cluster's hub, which are tried in order. */
 const SEARCHES: readonly HubQuery[] = [
   { tier: 'local', distanceKmMax: 2000, resultsMax: 5 },
   { tier: 'regional', distanceKmMax: 5000, resultsMax: 3 },
 ]
 
-/** The hub for a cluster; undefined: none is near enough and healthy. */
+/** Returns the hub to assign to a cluster, or undefined if no healthy hub is near enough. */
 export function assignHub(
   hubs: readonly HubRegistration[],
   coordinates: Coordinates,
@@ -137,15 +140,18 @@ export function assignHub(
   return undefined
 }
 
-/** A cluster that was assigned to a hub. */
+/** The assignment of a cluster to a hub. */
 export interface HubAssignment {
   readonly expiresAt: number
   readonly quality: number
-  /** Share of the messages over the hub that arrived. */
+  /** The fraction of the messages sent through the hub that were delivered. */
   readonly successRate: number
 }
 
-/** A cluster keeps a healthy assignment, unless it is forced to change. */
+/**
+ * Returns true if an assignment is healthy. A cluster keeps a healthy assignment unless it is
+ * forced to change.
+ */
 export function isAssignmentHealthy(
   { expiresAt, quality, successRate }: HubAssignment,
   now: number,
@@ -153,7 +159,10 @@ export function isAssignmentHealthy(
   return now <= expiresAt && quality > 0.5 && successRate > 0.7
 }
 
-/** A regular check of a hub; after three bad ones in a row its clusters move to other hubs. */
+/**
+ * The result of a periodic health check of a hub. After three consecutive bad checks, the hub's
+ * clusters move to other hubs.
+ */
 export interface HubCheck {
   readonly score: number
   readonly badChecks: number

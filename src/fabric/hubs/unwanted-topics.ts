@@ -1,12 +1,16 @@
 /**
- * Topics that nobody outside the cluster subscribes to, as a hub said. For a second after that,
- * publications on them stay in the cluster, so a topic that only the cluster uses costs one message
- * a second. A new subscriber elsewhere gets everything after a second at the latest.
+ * Tracks the topics that, according to a hub, have no subscribers outside this cluster. For one
+ * second after the hub's report, publications on such a topic stay within the cluster. A topic that
+ * only this cluster uses therefore costs one message to the hub per second, and a new subscriber
+ * elsewhere receives every publication after at most one second.
  */
 import { type Clock, copiedText } from '../../base/index.ts'
 
 const STANDS_MS = 1_000
-/** When there are more, all are forgotten, and the hub says it again. */
+/**
+ * The maximum number of topics tracked. At the limit, all are forgotten, and the hub reports them
+ * again.
+ */
 const TOPICS_MAX = 10_000
 
 export function createUnwantedTopics(clock: Pick<Clock, 'monotonic'>) {

@@ -1,4 +1,7 @@
-/** Zones of a hierarchy of hubs: areas on the map, each with a parent except the topmost. */
+/**
+ * The zones of a hub hierarchy. A zone is a geographic area, and every zone except the topmost has
+ * a parent.
+ */
 import { type Coordinates, greatCircleKm } from './geography.ts'
 
 export interface HubZone {
@@ -18,7 +21,10 @@ export const ZONE_DEFAULTS = {
 
 type Zones = ReadonlyMap<string, HubZone>
 
-/** The zone around a place, by the nearest centre; without any, the nearest one. */
+/**
+ * Returns the zone with the nearest centre among those that contain a location. If no zone contains
+ * it, returns the nearest zone.
+ */
 export function zoneOf(zones: Zones, place: Coordinates): HubZone | undefined {
   const near = [...zones.values()]
     .map((zone) => ({ zone, km: greatCircleKm(place, zone.center) }))
@@ -26,7 +32,10 @@ export function zoneOf(zones: Zones, place: Coordinates): HubZone | undefined {
   return (near.find(({ km, zone }) => km <= zone.radiusKm) ?? near[0])?.zone
 }
 
-/** The zone and those above it. A loop of parents ends where it begins. */
+/**
+ * Returns the ids of a zone and its ancestors. If the parents form a cycle, the list ends before
+ * the first repetition.
+ */
 function ancestry(zones: Zones, id: string): string[] {
   const path: string[] = []
   for (
@@ -38,7 +47,10 @@ function ancestry(zones: Zones, id: string): string[] {
   return path
 }
 
-/** Up to the lowest common ancestor and down; undefined without one. */
+/**
+ * Returns the path from one zone up to the lowest common ancestor and down to the other zone, or
+ * undefined if they have no common ancestor.
+ */
 export function zonePath(zones: Zones, from: string, to: string): readonly string[] | undefined {
   const up = ancestry(zones, from)
   const down = ancestry(zones, to)
@@ -47,14 +59,15 @@ export function zonePath(zones: Zones, from: string, to: string): readonly strin
   return [...up.slice(0, top + 1), ...down.slice(0, down.indexOf(up[top] as string)).reverse()]
 }
 
-/** Levels of the hierarchy; a zone without a parent is one. */
+/** Returns the number of levels in the hierarchy. A zone without a parent is at level 1. */
 export function zoneDepth(zones: Zones): number {
   return Math.max(0, ...Array.from(zones.keys(), (id) => ancestry(zones, id).length))
 }
 
 /**
- * Between related zones the mean of what it takes to leave each; else by the distance. Two zones
- * without a parent are siblings.
+ * Estimates the latency between two zones. For a parent and its child, or for siblings, it is the
+ * mean of their external latencies. Otherwise it is derived from their distance. Two zones without
+ * a parent count as siblings.
  */
 export function zoneLatencyMs(a: HubZone, b: HubZone): number {
   if (a.id === b.id) return a.internalLatencyMs

@@ -1,10 +1,11 @@
 /**
- * Timers that notice how late they fire.
+ * Timers that measure how late they fire.
  *
- * When a process is paused (a long computation, garbage collection, a starved or suspended
- * machine), its timers fire late and all at once, *before* the messages that arrived meanwhile are
- * read. A failure detector must not take such a timeout for silence of the other side. So each
- * callback gets its lateness. Each pause is reported once, by the timer that had to wait longest.
+ * When a process is paused (by a long computation, garbage collection, or a starved or suspended
+ * machine), its timers fire late and all at once, *before* it reads the messages that arrived in
+ * the meantime. A failure detector must not mistake such a timeout for an unresponsive peer, so
+ * each callback is told how late it is. Each pause is reported once, by the timer that was delayed
+ * the longest.
  */
 import {
   type Cancel,
@@ -25,11 +26,11 @@ export interface AlarmsDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly timers: Timers
   /**
-   * A pause has ended; `latenessMs` is at least what the first timer missed by. Called before that
-   * timer's own callback.
+   * Called when a pause has ended, before the callback of the first late timer. `latenessMs` is at
+   * least the delay of that timer.
    */
   readonly onPause: (latenessMs: number) => void
-  /** Lateness that counts as a pause. */
+  /** A timer that is later than this indicates a pause. */
   readonly pauseMs: number
 }
 
@@ -39,7 +40,11 @@ export function createAlarms({ clock, timers, onPause, pauseMs }: AlarmsDeps) {
   let pauseEndedMs = Number.NEGATIVE_INFINITY
   const series = new Set<Cancel>()
 
-  /** @returns how late it is */
+  /**
+   * Measures the lateness of a timer that has just fired, and reports a pause if it reveals a new
+   * one.
+   * @returns The lateness in milliseconds.
+   */
   function due(dueMs: number): number {
     const nowMs = clock.monotonic()
     const latenessMs = Math.max(0, nowMs - dueMs)
@@ -62,11 +67,11 @@ export function createAlarms({ clock, timers, onPause, pauseMs }: AlarmsDeps) {
       return queue.add({ dueMs, ring }, dueMs)
     },
     /**
-     * Calls `ring` every `periodMs`, when other periodic work wakes the process anyway, until all
-     * timers are cancelled.
+     * Calls `ring` every `periodMs` until all timers are cancelled. The calls coincide with other
+     * periodic work, which wakes the process anyway.
      */
     repeat(periodMs: number, ring: () => void): void {
-      // When the first one comes depends on the other periodic work.
+      // The time of the first call depends on the other periodic work, so it has no due time.
       let dueMs = Number.POSITIVE_INFINITY
       const run = (): void => {
         due(dueMs)

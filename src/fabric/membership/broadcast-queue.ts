@@ -1,11 +1,20 @@
 export interface BroadcastQueueOptions {
-  /** Most members with waiting events; beyond it, the event that was sent most often is dropped. */
+  /**
+   * The maximum number of members with a queued event. Beyond it, the event that has been sent most
+   * often is dropped.
+   */
   readonly capacity: number
-  /** How often an item is sent; computed at each taking, because the group grows and shrinks. */
+  /**
+   * Returns how many times an item is sent. It is called on every `take`, because the group grows
+   * and shrinks.
+   */
   readonly transmitLimit: () => number
 }
 
-/** How often each of `members` members sends one event; at least once. */
+/**
+ * Returns how many times each member sends an event in a group of `members` nodes. The result is at
+ * least 1.
+ */
 export function retransmitLimit(lambda: number, members: number): number {
   return Math.max(1, Math.ceil(lambda * Math.ceil(Math.log10(Math.max(0, members) + 1))))
 }
@@ -14,35 +23,43 @@ interface Entry<T> {
   readonly about: string
   readonly item: T
   readonly timesMax: number
-  /** Replaced, dropped or finished: still on a stack, and skipped there. */
+  /** True if the entry is no longer queued but is still on a stack, where it is skipped. */
   isRemoved: boolean
 }
 
-/** How many more removed entries than waiting ones there may be before the stacks are cleaned. */
+/**
+ * The stacks are compacted when the removed entries outnumber the queued ones by more than this.
+ */
 const REMOVED_SLACK = 64
 
 /**
- * Events to broadcast, which are added to messages that are sent anyway (SWIM §4.1: infection-style
- * dissemination).
+ * The queue of events to broadcast. They are piggybacked on messages that are sent anyway (SWIM
+ * §4.1, infection-style dissemination).
  *
- * There is one item for each member: a newer event about it replaces the older. Each item is sent a
- * limited number of times, lambda * log10(n + 1), enough to reach every member with high
- * probability. Items sent least go first, and among those the newest, so that a refutation does not
- * wait behind a storm of arrivals. Taking k items costs O(k).
+ * There is one item for each member, and a newer event about a member replaces the older one. Each
+ * item is sent a limited number of times, lambda * log10(n + 1), which is enough to reach every
+ * member with high probability. The items that were sent least often go first, and among those the
+ * newest, so that a refutation does not wait behind a storm of joins. Taking k items costs O(k).
  */
 export class BroadcastQueue<T> {
   readonly #options: BroadcastQueueOptions
   readonly #byMember = new Map<string, Entry<T>>()
-  /** Index: how often its entries were sent. The newest is on top. */
+  /**
+   * One stack for each send count: `#stacks[n]` holds the entries that were sent n times, with the
+   * newest on top.
+   */
   readonly #stacks: Entry<T>[][] = []
   #removed = 0
   readonly #counters = {
     added_total: 0,
-    /** Replaced by a newer event about the same member before they were sent often enough. */
+    /**
+     * The number of events replaced by a newer one about the same member before they had been sent
+     * often enough.
+     */
     replaced_total: 0,
-    /** Dropped because the queue was full. */
+    /** The number of events dropped because the queue was full. */
     dropped_total: 0,
-    /** Sent as often as necessary. */
+    /** The number of events that were sent the required number of times. */
     finished_total: 0,
     transmissions_total: 0,
   }
@@ -59,7 +76,10 @@ export class BroadcastQueue<T> {
     return this.#byMember.has(about)
   }
 
-  /** `timesMax`: a lower limit on how often it is sent, for less important events. */
+  /**
+   * Queues an event about a member, replacing any older one.
+   * @param timesMax Caps the number of sends below the usual limit, for less important events.
+   */
   add(about: string, item: T, timesMax = Number.POSITIVE_INFINITY): void {
     this.#counters.added_total++
     const older = this.#byMember.get(about)
@@ -72,7 +92,7 @@ export class BroadcastQueue<T> {
     this.#stack(0).push(entry)
   }
 
-  /** Up to `count` items to send once. */
+  /** Returns up to `count` items and counts each of them as sent once. */
   take(count: number): T[] {
     const items: T[] = []
     if (this.#byMember.size === 0) return items
@@ -87,7 +107,7 @@ export class BroadcastQueue<T> {
       }
     }
     this.#counters.transmissions_total += items.length
-    // In reverse, so that the newest lies on top again.
+    // Push in reverse order, so that the newest entry ends up on top again.
     for (const { entry, times } of sent.reverse()) {
       if (times < Math.min(limit, entry.timesMax)) this.#stack(times).push(entry)
       else {
@@ -98,7 +118,7 @@ export class BroadcastQueue<T> {
     return items
   }
 
-  /** The same items, without counting it as sent. */
+  /** Returns the items that `take` would return, without counting them as sent. */
   peek(count: number): T[] {
     const items: T[] = []
     for (const stack of this.#stacks) {
@@ -125,7 +145,7 @@ export class BroadcastQueue<T> {
     return this.#stacks[times] as Entry<T>[]
   }
 
-  /** The newest waiting entry among those sent so many times. */
+  /** Removes and returns the newest queued entry that has been sent exactly `times` times. */
   #pop(times: number): Entry<T> | undefined {
     const stack = this.#stack(times)
     let entry = stack.pop()
@@ -146,7 +166,7 @@ export class BroadcastQueue<T> {
     this.#removed = 0
   }
 
-  /** Drops the oldest of those sent most often. */
+  /** Drops the oldest of the entries that have been sent most often. */
   #dropOne(): void {
     for (const stack of this.#stacks.toReversed()) {
       const victim = stack.find((entry) => !entry.isRemoved)

@@ -1,8 +1,8 @@
 /**
- * How membership events reach the other nodes (SWIM §4.1). A broadcast travels with messages that
- * are sent anyway, and by itself at a limited pace, a bounded number of times. What broadcasts
- * missed is repaired by push/pull with single neighbours: they get the suspicions and failures that
- * this node holds, and whoever knows better answers.
+ * Spreads membership events to the other nodes (SWIM §4.1). A broadcast is piggybacked on messages
+ * that are sent anyway, and is also sent in dedicated messages at a limited rate, a bounded number
+ * of times. Push/pull with individual neighbours repairs what broadcasts missed: the neighbour is
+ * sent the suspicions and failures that this node holds, and replies if it has newer information.
  */
 import type { Env } from '../../base/index.ts'
 import type { MembershipEvent } from '../../wire/index.ts'
@@ -40,7 +40,7 @@ export class Dissemination {
   #alarm: AlarmHandle | undefined
   #gossipedMs = Number.NEGATIVE_INFINITY
   #sequence = 0
-  /** Sent so far. */
+  /** The number of messages sent so far, by kind. */
   readonly sent = { news_sent_total: 0, views_sent_total: 0 }
 
   constructor(deps: DisseminationDeps, options: DisseminationOptions) {
@@ -59,7 +59,7 @@ export class Dissemination {
     this.#alarm = undefined
   }
 
-  /** Sends the event to all nodes: a few neighbours now, which pass it on. */
+  /** Broadcasts an event to all nodes by sending it to a few neighbours, which forward it. */
   broadcast(event: MembershipEvent): void {
     const isArrival = event.event_type === 'node_joined'
     this.#deps.queue.add(event.node_id, event, isArrival ? ARRIVAL_SENDS_MAX : undefined)
@@ -67,8 +67,8 @@ export class Dissemination {
   }
 
   /**
-   * Sends waiting broadcasts: after a quiet time at once, otherwise at the next interval. Called
-   * again when a node has neighbours again.
+   * Schedules the queued broadcasts. They are sent immediately after an idle period, and otherwise
+   * at the next gossip interval. It is also called when this node regains neighbours.
    */
   resume(): void {
     const { alarms, env, queue } = this.#deps
@@ -92,16 +92,16 @@ export class Dissemination {
   }
 
   /**
-   * The broadcasts to add to a message for `target`; accusations against itself come first
-   * (Lifeguard's buddy system).
+   * Returns the broadcasts to piggyback on a message to `target`. An accusation against the target
+   * itself comes first (Lifeguard's buddy system).
    */
   updatesFor(target: string): readonly MembershipEvent[] {
     const { members, queue } = this.#deps
     const member = members.get(target)
     if (member === undefined || member.state === 'alive') return queue.take(UPDATES_PER_MESSAGE_MAX)
     const { event } = member.why
-    // A dead node would not pass it on, so this copy does not count. But the node may be alive
-    // after all, and then needs the events.
+    // A dead node would not forward the events, so this copy does not count as a send. They are
+    // still included, because the node may be alive after all.
     const updates = isGone(member)
       ? queue.peek(UPDATES_PER_MESSAGE_MAX)
       : queue.take(UPDATES_PER_MESSAGE_MAX)
@@ -109,8 +109,8 @@ export class Dissemination {
   }
 
   /**
-   * Sends events in a message of their own. `view`: the receiver only suspects what this node holds
-   * for failed.
+   * Sends events in a dedicated message. The receiver of a `view` message only suspects the members
+   * that this node considers failed.
    */
   send(target: string, kind: 'news' | 'view', updates: readonly MembershipEvent[]): void {
     const { links, messages } = this.#deps
@@ -120,7 +120,10 @@ export class Dissemination {
     else this.sent.views_sent_total++
   }
 
-  /** Sends suspects and gone members that `isWanted` accepts; `first` comes before them. */
+  /**
+   * Sends a peer the suspect, failed and departed members that `isWanted` accepts, preceded by the
+   * event `first` if it is given.
+   */
   pushView(
     peer: string,
     first?: MembershipEvent,
@@ -138,8 +141,8 @@ export class Dissemination {
   }
 
   /**
-   * Compares views with one neighbour. Only suspicions and recent failures are sent: the catalog
-   * knows the living.
+   * Compares views with one random neighbour. Only suspicions and recent failures are sent, because
+   * the catalog already tracks the live nodes.
    */
   pushPull(): void {
     const { env, links } = this.#deps

@@ -1,10 +1,12 @@
 /**
- * The members this node knows, itself aside: state, incarnation, and why.
+ * The other members that this node knows, each with its state, its incarnation and the reason for
+ * its state.
  *
- * Claims about a member are ordered by (incarnation, state), alive < suspect < failed < left. The
- * larger one wins, so that all nodes reach the same view in whatever order the news arrives. Only
- * the member itself raises its incarnation, so only it can refute a suspicion. (SWIM §4.2, but
- * `failed` is not final: a node that was taken for dead can come back.)
+ * Claims about a member are ordered by (incarnation, state), where alive < suspect < failed < left.
+ * The greater claim wins, so all nodes reach the same view regardless of the order in which events
+ * arrive. Only the member itself raises its incarnation, so only it can refute a suspicion. This
+ * follows SWIM §4.2, except that `failed` is not final: a node that was declared dead can come
+ * back.
  */
 import type { Clock } from '../../base/index.ts'
 import type { MembershipEvent, MembershipEventType } from '../../wire/index.ts'
@@ -17,17 +19,17 @@ export type MemberState = 'alive' | 'suspect' | 'failed' | 'left'
 /** Why a member is in its state. */
 export interface StateReason {
   /**
-   * The reason given by the first node that reported it: `probe_failure`, `suspicion_timeout`,
-   * `refutation`, ...
+   * The reason given by the node that first reported the state, such as `probe_failure`,
+   * `suspicion_timeout` or `refutation`.
    */
   readonly reason: string
-  /** The first node that reported it. */
+  /** The node that first reported the state. */
   readonly source_node: string
-  /** The neighbour that sent the news; null when this node found out by itself. */
+  /** The neighbour that sent the event, or null if this node detected the change itself. */
   readonly heard_from: string | null
-  /** Since when this node has it in this state, Unix seconds. */
+  /** When this node recorded the state, in Unix seconds. */
   readonly since: number
-  /** The event that caused it, with its evidence in `metadata`. */
+  /** The event that caused the state, with its evidence in `metadata`. */
   readonly event: MembershipEvent
 }
 
@@ -35,31 +37,31 @@ export interface Member {
   readonly nodeId: string
   state: MemberState
   incarnation: number
-  /** The process of the latest link. */
+  /** The instance id of the process at the other end of the latest link. */
   instanceId: string | undefined
   linked: boolean
   /**
-   * A node without `swim/1` can not refute. While this node has evidence that it lives, it refutes
-   * on its behalf.
+   * True for a node without `swim/1`, which cannot refute suspicions. This node refutes on its
+   * behalf for as long as it has evidence that the node is alive.
    */
   proxied: boolean
   /**
-   * Time of the last message of the member itself, or of its last answer to a relay; monotonic, and
-   * Unix seconds.
+   * When the member last sent a message or answered a relay. `lastSeenMs` is monotonic, and
+   * `lastSeenAt` is in Unix seconds.
    */
   lastSeenMs: number
   lastSeenAt: number
-  /** Consecutive ones. */
+  /** The number of consecutive failed probes. */
   probeFailures: number
   suspicion: Suspicion | undefined
   suspicionAlarm: AlarmHandle | undefined
   /**
-   * Suspicions of this incarnation that were disproved by an answer to this node; if repeated, they
-   * change nothing.
+   * The suspicions of this incarnation that were disproved when the member answered this node. They
+   * are ignored if they arrive again.
    */
   disproved: { readonly incarnation: number; readonly eventIds: ReadonlySet<string> } | undefined
   why: StateReason
-  /** Monotonic. */
+  /** When the member entered its state, in monotonic milliseconds. */
   stateSinceMs: number
 }
 
@@ -75,8 +77,8 @@ export const CLAIMED_STATE: Readonly<Record<MembershipEventType, MemberState>> =
 const RANK: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, failed: 2, left: 3 }
 
 /**
- * Whether a claim is newer than what is held. Another suspicion of a suspect is not, but may
- * confirm the first.
+ * Returns true if a claim is newer than the stored state. A further suspicion of a suspect is not
+ * newer, although it may confirm the first one.
  */
 export function supersedes(
   state: MemberState,
@@ -89,10 +91,10 @@ export function supersedes(
   )
 }
 
-/** The table of members. It changes a state only by `create` and `set`. */
+/** The table of members. A member's state changes only through `create` and `set`. */
 export class Members {
   readonly #members = new Map<string, Member>()
-  /** Suspect, failed or left, in the order of their last change. */
+  /** The members that are suspect, have failed or have left, in the order of their last change. */
   readonly #troubled = new Set<Member>()
   readonly #counts = { alive: 0, suspect: 0, failed: 0, left: 0 }
   #forgotten = 0
@@ -106,7 +108,7 @@ export class Members {
     return this.#members.values()
   }
 
-  /** Suspect, failed or left. */
+  /** Returns the members that are suspect, have failed or have left. */
   troubled(): IterableIterator<Member> {
     return this.#troubled.values()
   }
@@ -120,7 +122,7 @@ export class Members {
     return this.#counts.alive + this.#counts.suspect
   }
 
-  /** Undefined when the table is full of members that must be kept. */
+  /** Adds a member. Returns undefined if the table is full and no member can be evicted. */
   create(nodeId: string, state: MemberState, why: StateReason, nowMs: number): Member | undefined {
     if (this.#members.size >= MEMBERS_MAX && !this.#makeRoom()) {
       this.#refused++
@@ -157,7 +159,7 @@ export class Members {
   ): void {
     this.#counts[member.state]--
     this.#counts[state]++
-    // Added anew, so that the set stays in the order of the last change.
+    // Delete and add again, so that the set stays ordered by the last change.
     this.#troubled.delete(member)
     if (state !== 'alive') this.#troubled.add(member)
     member.state = state
@@ -166,7 +168,9 @@ export class Members {
     member.stateSinceMs = nowMs
   }
 
-  /** The member itself has shown that it lives, by a message or by an answer to a relay. */
+  /**
+   * Records direct evidence that a member is alive: a message from it, or its answer to a relay.
+   */
   seen(nodeId: string, clock: Clock): void {
     const member = this.#members.get(nodeId)
     if (member === undefined) return
@@ -182,7 +186,10 @@ export class Members {
     }
   }
 
-  /** Drops the member that has been gone longest; never one that is alive, or linked. */
+  /**
+   * Evicts the member that failed or left longest ago. Members that are alive or linked are never
+   * evicted.
+   */
   #makeRoom(): boolean {
     for (const member of this.#troubled) {
       if (!isForgettable(member)) continue

@@ -1,4 +1,4 @@
-/** The types of failure detection: what it needs, its options, and what it reports. */
+/** The types of the failure detector: its dependencies, its options and its reports. */
 import type { Env } from '../../base/index.ts'
 import type { MembershipEvent } from '../../wire/index.ts'
 import type { MemberState, StateReason } from './members.ts'
@@ -6,11 +6,12 @@ import type { SwimLinks } from './messages.ts'
 import type { ProbeRecord } from './probing.ts'
 
 /**
- * Why a link ended. Only `closed`, an end without a goodbye, is a hint that the node may be dead.
+ * The reason why a link ended. Only `closed`, which means that it ended without a goodbye, suggests
+ * that the node may be dead.
  */
 export type LinkLossCause = 'closed' | 'goodbye' | 'restarted' | 'departed' | 'stopping' | 'dropped'
 
-/** Why this node changed a state, or reported one. */
+/** The reason why this node changed or reported a member's state. */
 export type ChangeReason =
   | 'startup'
   | 'shutdown'
@@ -19,28 +20,30 @@ export type ChangeReason =
   | 'suspicion_timeout'
   | 'suspicion_consensus'
   | 'refutation'
-  /** A link to it was made. */
+  /** A link to the member was established. */
   | 'link_established'
-  /** Its link ended without a goodbye, and no relay could reach it. */
+  /** The member's link ended without a goodbye, and no relay could reach the member. */
   | 'link_lost'
-  /** A new process answers under its name. */
+  /** A new process is answering under the member's node id. */
   | 'restart'
   | 'goodbye'
-  /** A new neighbour regarded it as failed. */
+  /** A new neighbour considered the member failed. */
   | 'neighbour_view'
-  /** Evidence from outside failure detection (sockets, statuses). */
+  /**
+   * The evidence came from outside the failure detector, such as from sockets or status messages.
+   */
   | 'judged'
-  /** This node has evidence of life of a node that can not refute by itself. */
+  /** This node has evidence that a member is alive, and the member cannot refute by itself. */
   | 'vouched'
 
 /** What the rest of the node knows about the fabric. */
 export interface FabricDirectory {
   /**
-   * Whether a node is known, for instance by its entries in the catalog. Otherwise only
-   * `node_joined` adds a member.
+   * Returns true if a node is known, for example from its catalog entries. An unknown node becomes
+   * a member only through a `node_joined` event.
    */
   has(nodeId: string): boolean
-  /** Number of nodes; timeouts and retransmissions grow with its logarithm. */
+  /** Returns the number of nodes. Timeouts and retransmissions grow with its logarithm. */
   size(): number
   regionOf(nodeId: string): string
 }
@@ -48,43 +51,52 @@ export interface FabricDirectory {
 export interface MembershipDeps {
   readonly env: Env
   readonly nodeId: string
-  /** Of this process. */
+  /** The instance id of this process. */
   readonly instanceId: string
   readonly links: SwimLinks
   readonly directory?: FabricDirectory
-  /** The target itself answered a probe over the link to `peer` after this time, ms. */
+  /**
+   * Called with the round-trip time, in milliseconds, when a probe's target has answered directly
+   * over the link to `peer`.
+   */
   onRoundTrip?(peer: string, ms: number): void
-  /** A probe has ended, with whatever result. */
+  /** Called when a probe has finished, regardless of its result. */
   onProbe?(record: ProbeRecord): void
 }
 
 export interface MembershipOptions {
   readonly probeIntervalMs?: number
-  /** Timeout for the target, and again for the relays. */
+  /** How long to wait for the target's answer, and then again for the relays' answers. */
   readonly probeTimeoutMs?: number
   readonly indirectProbes?: number
   /**
-   * A suspicion lasts at least alpha * log10(n) probe intervals, with Lifeguard at most beta times
-   * that.
+   * A suspicion lasts at least alpha * log10(n) probe intervals. With Lifeguard, it lasts at most
+   * beta times that.
    */
   readonly suspicionAlpha?: number
   readonly suspicionBeta?: number
   /** Number of confirmations that reduce a suspicion to its shortest duration. */
   readonly suspicionConfirmations?: number
-  /** Each node sends a broadcast lambda * log10(n + 1) times. */
+  /** Each node sends every broadcast lambda * log10(n + 1) times. */
   readonly retransmitLambda?: number
   /**
-   * Waiting broadcasts are sent to `gossipFanout` neighbours at this interval, besides travelling
-   * with probes and answers.
+   * The interval at which queued broadcasts are sent to `gossipFanout` neighbours, in addition to
+   * being piggybacked on probes and acks.
    */
   readonly gossipIntervalMs?: number
   readonly gossipFanout?: number
   readonly lifeguard?: boolean
-  /** Two accusers decide (Python implementation). Default: the opposite of `lifeguard`. */
+  /**
+   * If true, two accusers are enough to declare a suspect failed, as in the Python implementation.
+   * Defaults to the opposite of `lifeguard`.
+   */
   readonly consensus?: boolean
 }
 
-/** The argument of observers, after the change. `previous` undefined: the member is new. */
+/**
+ * A change of a member's state, passed to observers after it has been applied. `previous` is
+ * undefined if the member is new.
+ */
 export interface MembershipChange {
   readonly event: MembershipEvent
   readonly previous: MemberState | undefined
@@ -92,35 +104,35 @@ export interface MembershipChange {
   readonly reason: StateReason
 }
 
-/** A member in the protocol's format. Times in Unix seconds. */
+/** A member in the format that the protocol defines. Times are in Unix seconds. */
 export interface MemberSummary {
   readonly node_id: string
   readonly state: MemberState | 'joining'
   readonly incarnation: number
-  /** Empty when unknown. */
+  /** The member's region, or an empty string if it is unknown. */
   readonly region: string
   readonly last_seen: number
   readonly staleness_seconds: number
   readonly probe_failures: number
-  /** 0 to 1. */
+  /** How certain the suspicion is, from 0 to 1. */
   readonly suspicion_level: number
   readonly suspected_by_count: number
-  /** Neither failed nor left: a suspect still gets calls. */
+  /** True unless the member has failed or left. A suspect still receives calls. */
   readonly is_available: boolean
 }
 
-/** Why a member has its state here. */
+/** Explains why this node holds a member in its current state. */
 export interface MemberExplanation extends MemberSummary {
   readonly reason: StateReason
   readonly linked: boolean
   readonly instance_id: string | null
   readonly suspected_by: readonly { readonly node_id: string; readonly since: number }[]
   /**
-   * Seconds until the suspicion becomes a verdict, by present knowledge; null when it is not
-   * suspected.
+   * The seconds until the suspect is declared failed, based on the confirmations so far. Null if
+   * the member is not suspected.
    */
   readonly verdict_in_seconds: number | null
-  /** Oldest first. */
+  /** The recent events about the member, oldest first. */
   readonly events: readonly MembershipEvent[]
   readonly probes: readonly ProbeRecord[]
 }

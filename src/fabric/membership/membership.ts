@@ -1,27 +1,27 @@
 /**
- * Which nodes are alive: SWIM failure detection with Lifeguard's refinements, as a state machine
- * over `Env`.
+ * Determines which nodes are alive. This is SWIM failure detection with Lifeguard's refinements,
+ * written as a state machine on top of `Env`.
  *
  *     const membership = new Membership({ env, nodeId, instanceId, links: { send, targets } })
  *     membership.observe(({ event, state }) => ...)
  *     membership.start()
  *
- * The file follows the protocol. Each interval a node *probes* one of the nodes it is linked to
- * (probing.ts has a probe from question to result). One that does not answer is *suspect*: a timer
- * runs, which further accusers shorten (suspicion.ts). The suspect *refutes* by raising its
- * incarnation, and is *alive* again; if it does not, it is declared *failed*. Every change is
- * broadcast (dissemination.ts), and changes reported by others go through the same states;
- * members.ts has the order of claims.
+ * The file is ordered like the protocol. In each interval, a node *probes* one of the nodes it is
+ * linked to (probing.ts runs a probe from start to result). A node that does not answer becomes
+ * *suspect*, which starts a timer that further accusers shorten (suspicion.ts). The suspect
+ * *refutes* by raising its incarnation, and is then *alive* again. If it does not refute in time,
+ * it is declared *failed*. Every change is broadcast (dissemination.ts), and changes reported by
+ * other nodes go through the same states. members.ts defines the order of competing claims.
  *
- * Lifeguard (arXiv:1707.00788) makes three additions: local health scales interval and timeout
+ * Lifeguard (arXiv:1707.00788) adds three things: local health scales the interval and the timeout
  * (awareness.ts), a suspicion waits for confirmations, and a suspect is informed first. This
- * implementation adds one more: a timer that fires late shows that the process was paused, so
- * silence until then proves nothing. `lifeguard: false` gives plain SWIM, plus the rule of the
- * Python implementation that two accusers decide (`consensus`).
+ * implementation adds a fourth: a timer that fires late shows that the process was paused, so a
+ * missing answer proves nothing. `lifeguard: false` gives plain SWIM, plus the Python
+ * implementation's rule that two accusers are enough to declare a failure (`consensus`).
  *
  * Sources: Das, Gupta, Motivala: SWIM (DSN 2002); Dadgar, Phillips, Currey: Lifeguard (DSN 2018).
- * That a node only suspects what a new neighbour reports as failed is memberlist's rule for
- * push/pull.
+ * When a new neighbour reports a member as failed, this node only suspects that member. That is
+ * memberlist's rule for push/pull.
  */
 import { BoundedQueue, type Clock, type LogScope, type Random } from '../../base/index.ts'
 import {
@@ -90,20 +90,20 @@ const MEMBERSHIP_DEFAULTS: Required<Omit<MembershipOptions, 'consensus'>> = {
   lifeguard: true,
 }
 
-/** Updates from other nodes, by their result. */
+/** The initial counts of updates received from other nodes, by outcome. */
 const NO_UPDATES = {
   applied: 0,
-  /** Another member suspects the same node. */
+  /** The update confirms an existing suspicion. */
   confirmed: 0,
   known: 0,
-  /** Older than the known state. */
+  /** The update is older than the known state. */
   stale: 0,
   unknown_node: 0,
   members_full: 0,
   out_of_bounds: 0,
-  /** A claim against this node, answered with a higher incarnation. */
+  /** The update accused this node, which refuted it with a higher incarnation. */
   refuted: 0,
-  /** A claim against a node on whose behalf this one refutes. */
+  /** The update accused a node on whose behalf this node refutes. */
   contradicted: 0,
 }
 type UpdateVerdict = keyof typeof NO_UPDATES
@@ -117,13 +117,13 @@ export class Membership {
   readonly #clock: Clock
   readonly #random: Random
   readonly #log: LogScope
-  /** Lateness of a timer, ms, that shows that the process was paused. */
+  /** A timer that is later than this, in milliseconds, shows that the process was paused. */
   readonly #pauseMs: number
 
   /** This node's own state. Only the node itself raises its incarnation. */
   #phase: 'joining' | 'alive' | 'left' = 'joining'
   #incarnation = 0
-  /** Unix seconds. */
+  /** When this node started, in Unix seconds. */
   #startedAt: number
 
   readonly #members = new Members()
@@ -136,15 +136,18 @@ export class Membership {
   readonly #probing: Probing
   readonly #probeOrder: ProbeOrder
   /**
-   * A target of this pass has sent a probe since the last round, which counts as this round's
-   * probe.
+   * True if a target that was still due in this pass has probed this node since the last round. Its
+   * probe stands in for this round's probe.
    */
   #isRoundAnswered = false
-  /** A node in poor health leaves out rounds: so its probe interval grows. */
+  /**
+   * The number of probe rounds still to skip. A node with poor local health skips rounds, which
+   * lengthens its probe interval.
+   */
   #roundsToSkip = 0
 
   readonly #observers = new Set<(change: MembershipChange) => void>()
-  /** The latest events and probes, for the operator. */
+  /** The most recent events and probes, kept for operators to inspect. */
   readonly #events = new BoundedQueue<MembershipEvent>(EVENTS_KEPT)
   readonly #probes = new BoundedQueue<ProbeRecord>(PROBES_KEPT)
   readonly #stats = {
@@ -160,7 +163,7 @@ export class Membership {
   }
   readonly #probeStats = { probe_cycles: 0, probe_successes: 0, probe_failures: 0 }
   readonly #traffic = { sent_total: 0, unsent_total: 0, received_total: 0, misaddressed_total: 0 }
-  /** Answers to neighbours whose news of a member was outdated. */
+  /** The number of corrections sent to neighbours whose information about a member was outdated. */
   #correctionsSent = 0
   readonly #updatesHeard = { ...NO_UPDATES }
   readonly #totals = {
@@ -236,7 +239,7 @@ export class Membership {
     this.#alarms.repeat(SWEEP_INTERVAL_MS, () => this.#members.sweep(this.#clock.monotonic()))
   }
 
-  /** Announces to the neighbours that this node leaves. */
+  /** Stops failure detection and tells the neighbours that this node is leaving. */
   stop(): void {
     if (this.#phase !== 'alive') return
     this.#phase = 'left'
@@ -254,7 +257,7 @@ export class Membership {
     this.#alarms.close()
   }
 
-  /** A SWIM message from the link to `from`. */
+  /** Handles a SWIM message that arrived on the link to `from`. */
   receive(from: string, message: SwimMessage): void {
     if (this.#phase !== 'alive') return
     this.#traffic.received_total++
@@ -286,7 +289,7 @@ export class Membership {
     }
   }
 
-  /** A link to a node with `swim/1` is up. */
+  /** Called when a link to a node with `swim/1` has been established. */
   onConnected(peer: string, instanceId: string): void {
     if (peer === this.#nodeId) return
     const restart = this.#link(peer, instanceId)
@@ -305,12 +308,12 @@ export class Membership {
     if (this.#phase !== 'alive' || why !== 'closed' || isGone(member)) {
       if (why !== 'restarted') this.#probing.abandon(peer)
     } else if (linked) this.#probing.linkLost(peer)
-    // Without `swim/1`, no relay can probe it. But other nodes that have a link to it will refute
-    // for it.
+    // No relay can probe a node without `swim/1`, so suspect it directly. Other nodes that still
+    // have a link to it will refute on its behalf.
     else if (proxied && member.state === 'alive') this.#suspect(member, 'link_lost', { link: why })
   }
 
-  /** The process of a node said goodbye. */
+  /** Called when a node's process has said goodbye. */
   onGoodbye(peer: string, instanceId: string): void {
     if (peer === this.#nodeId) return
     this.#probing.abandon(peer)
@@ -325,8 +328,8 @@ export class Membership {
   }
 
   /**
-   * A neighbour treats `gone` as present. If it failed or left, as far as this node knows, the
-   * neighbour is sent that event.
+   * Corrects a neighbour that treats the node `gone` as present. If this node knows that `gone` has
+   * failed or left, it sends the neighbour that event.
    */
   correct(peer: string, gone: string): void {
     const member = this.#members.get(gone)
@@ -335,9 +338,9 @@ export class Membership {
   }
 
   /**
-   * Evidence from outside (a socket, a status) that a node lives which does not take part in
-   * failure detection. From now on this node refutes suspicions on its behalf. `detail` is shown to
-   * the operator.
+   * Reports external evidence, such as an open socket or a status message, that a node is alive. If
+   * that node does not take part in failure detection, this node refutes suspicions on its behalf
+   * from now on. `detail` is shown to the operator.
    */
   reportAlive(nodeId: string, detail: string): void {
     if (nodeId === this.#nodeId) return
@@ -350,7 +353,7 @@ export class Membership {
     }
     this.#members.seen(nodeId, this.#clock)
     if (member.linked) {
-      // The node itself reports that it is alive; this is as good as an answer to a probe.
+      // The node itself has reported that it is alive, which is as good as an answer to a probe.
       if (member.state === 'suspect') this.#recover(member, 'judged')
       return
     }
@@ -370,7 +373,10 @@ export class Membership {
       this.#refuteFor(member, member.incarnation + 1)
   }
 
-  /** Evidence from outside that a node failed. It holds at once, unless the node can refute it. */
+  /**
+   * Reports external evidence that a node has failed. The node is declared failed immediately,
+   * unless it is able to refute, in which case it is only suspected.
+   */
   reportFailed(nodeId: string, detail: string): void {
     if (nodeId === this.#nodeId) return
     const member = this.#members.get(nodeId)
@@ -383,7 +389,7 @@ export class Membership {
     else this.#declareFailed(member, 'judged', { detail })
   }
 
-  // Probe: one neighbour each interval (SWIM §3.1, §4.3).
+  // Probing: one neighbour is probed in each interval (SWIM §3.1, §4.3).
 
   #probeRound(): void {
     if (this.#roundsToSkip > 0) {
@@ -398,8 +404,9 @@ export class Membership {
   }
 
   /**
-   * A target that probes this node answers its own probe by that. So each pair of neighbours needs
-   * about one probe a pass instead of two.
+   * Treats an incoming probe as proof that its sender is alive, so that the sender need not be
+   * probed in this pass. Each pair of neighbours then needs about one probe per pass instead of
+   * two.
    */
   #onProbedBy(from: string): void {
     if (
@@ -427,12 +434,14 @@ export class Membership {
   #onProbeAnswered(record: ProbeRecord, member: Member | undefined): void {
     this.#probeStats.probe_successes++
     this.#awareness.probeAnswered()
-    // After a pause of this process, the answer may have waited unread.
+    // Ignore the round-trip time of an extended probe. While this process was paused, the answer
+    // may have been waiting unread.
     if (record.result === 'success' && record.cause === 'round' && !record.extended)
       this.#deps.onRoundTrip?.(record.target_node, record.duration_ms)
     if (member === undefined) return
     member.probeFailures = 0
-    // A failed member returns only by its own message: an old answer must not revive it.
+    // Only a suspect recovers here. A failed member comes back only through its own message,
+    // because an old answer must not revive it.
     if (member.state === 'suspect') this.#recover(member, 'probe_success')
   }
 
@@ -456,12 +465,12 @@ export class Membership {
     else this.#confirm(member, this.#createEvent('node_suspected', member, reason, evidence))
   }
 
-  // Suspect: it has until the timeout to refute (SWIM §4.2, Lifeguard §IV-B).
+  // Suspicion: a suspect has until the timeout to refute (SWIM §4.2, Lifeguard §IV-B).
 
   #suspect(member: Member, reason: ChangeReason, evidence: object, source = this.#nodeId): void {
     const event = this.#createEvent('node_suspected', member, reason, evidence, source)
     this.#changeAndBroadcast(member, event, source === this.#nodeId ? null : source)
-    // The suspect is informed first: only it can refute.
+    // Inform the suspect first, because only the suspect can refute.
     if (this.#settings.lifeguard && member.linked)
       this.#dissemination.send(member.nodeId, 'news', [event])
   }
@@ -472,7 +481,7 @@ export class Membership {
     const confirmations = this.#settings.suspicionConfirmations
     const suspicion: Suspicion = {
       startedMs: this.#clock.monotonic(),
-      // Besides this node and the suspect, there must be enough members to confirm.
+      // Expect confirmations only if there are enough members besides this node and the suspect.
       expected: lifeguard && size - 2 >= confirmations ? confirmations : 0,
       ...suspicionBoundsMs(size, probeIntervalMs, suspicionAlpha, lifeguard ? suspicionBeta : 1),
       suspecters: new Map(),
@@ -492,7 +501,7 @@ export class Membership {
         latenessMs > this.#pauseMs &&
         suspicion.extensions < VERDICT_EXTENSIONS_MAX
       ) {
-        // A refutation may already wait, unread, in this process.
+        // This process was paused, so a refutation may have arrived that has not been read yet.
         suspicion.extensions++
         this.#totals.suspicions_extended_total++
         this.#armSuspicion(member, suspicion, this.#awareness.scaled(probeTimeoutMs))
@@ -506,7 +515,7 @@ export class Membership {
     member.suspicion = undefined
   }
 
-  /** One more accuser: the suspicion times out sooner. */
+  /** Records another accuser of a suspect, which shortens the suspicion timeout. */
   #confirm(member: Member, event: MembershipEvent): UpdateVerdict {
     const { suspicion } = member
     const { consensus, lifeguard } = this.#settings
@@ -515,7 +524,7 @@ export class Membership {
       !confirmSuspicion(suspicion, event.source_node, event.event_id, this.#clock.wall())
     )
       return 'known'
-    // Confirmations beyond the number that counts need not be passed on.
+    // Confirmations beyond the expected number have no effect, so they need not be forwarded.
     if (suspicion.suspecters.size <= suspicion.expected + 1 || consensus)
       this.#dissemination.broadcast(event)
     if (consensus && suspicionLevel(suspicion.suspecters.size) >= CONSENSUS_LEVEL)
@@ -527,11 +536,11 @@ export class Membership {
     return 'confirmed'
   }
 
-  // Alive again: a suspect answers, or refutes.
+  // Recovery: a suspect answers or refutes.
 
   /**
-   * The member answered this node, so here the suspicions of it are wrong. Other nodes wait until
-   * it refutes.
+   * Marks a suspect as alive because it has answered this node. The change is not broadcast, so
+   * other nodes wait until the member refutes.
    */
   #recover(member: Member, reason: ChangeReason): void {
     const eventIds = new Set(member.disproved?.eventIds)
@@ -540,7 +549,10 @@ export class Membership {
     member.disproved = { incarnation: member.incarnation, eventIds }
   }
 
-  /** Refutes a claim against this node itself: a higher incarnation supersedes it everywhere. */
+  /**
+   * Refutes an accusation against this node by raising its incarnation, which supersedes the
+   * accusation on all nodes.
+   */
   #refute(event: MembershipEvent): UpdateVerdict {
     if (event.incarnation < this.#incarnation) {
       // The sender has not received the refutation yet.
@@ -571,7 +583,7 @@ export class Membership {
     this.#changeAndBroadcast(member, this.#createEvent('node_confirmed', about, 'vouched'), null)
   }
 
-  // Dead: the suspicion timed out, or there is evidence from outside.
+  // Failure: the suspicion timed out, or there is external evidence.
 
   #declareFailed(member: Member, reason: ChangeReason, evidence?: object): void {
     const { suspicion } = member
@@ -585,9 +597,13 @@ export class Membership {
     this.#changeAndBroadcast(member, event, null)
   }
 
-  // Claims of other nodes, which go through the same states.
+  // Claims received from other nodes, which go through the same states.
 
-  /** @param isView the updates are the sender's view (push/pull), not a broadcast */
+  /**
+   * Applies the updates from a neighbour, and corrects the neighbour if its accusations are
+   * outdated.
+   * @param isView True if the updates are the sender's view (push/pull) rather than a broadcast.
+   */
   #receiveUpdates(from: string, updates: readonly MembershipEvent[], isView: boolean): void {
     const corrections: MembershipEvent[] = []
     for (const event of updates) {
@@ -597,8 +613,8 @@ export class Membership {
           : this.#receiveUpdate(event, from, isView)
       this.#updatesHeard[verdict]++
       if (verdict !== 'stale' || CLAIMED_STATE[event.event_type] === 'alive') continue
-      // A broadcast is sent a bounded number of times and may miss a node: one that still sends the
-      // accusation has not received the refutation.
+      // A broadcast is sent a bounded number of times and may miss a node. A node that still sends
+      // this accusation has not received the refutation, so send it the newer event.
       const answer = this.#members.get(event.node_id)?.why.event
       if (answer !== undefined) corrections.push(answer)
     }
@@ -610,7 +626,7 @@ export class Membership {
   #receiveAboutSelf(event: MembershipEvent): UpdateVerdict {
     if (!isWithinBounds(event)) return 'out_of_bounds'
     if (CLAIMED_STATE[event.event_type] !== 'alive') return this.#refute(event)
-    // An earlier process of this node had a higher incarnation.
+    // A higher incarnation stems from an earlier process of this node, so adopt it.
     if (event.incarnation <= this.#incarnation) return 'known'
     this.#incarnation = event.incarnation
     return 'applied'
@@ -645,12 +661,15 @@ export class Membership {
       this.#refuteFor(member, event.incarnation + 1)
       return 'contradicted'
     }
-    // A running probe goes on: its result refutes the suspicion or confirms it.
+    // A probe in progress is left running, and its result will disprove or confirm the suspicion.
     this.#changeAndBroadcast(member, event, from)
     return 'applied'
   }
 
-  /** @param event the member failed or left */
+  /**
+   * Applies a claim that a member has failed or left.
+   * @param event The `node_failed` or `node_left` event.
+   */
   #receiveDead(
     member: Member,
     event: MembershipEvent,
@@ -663,8 +682,8 @@ export class Membership {
     }
     const isAliveHere = member.state === 'alive' && event.incarnation === member.incarnation
     if (isView && event.event_type === 'node_failed' && isAliveHere) {
-      // An old event from another part of the fabric: here the member is alive, and gets the chance
-      // to refute.
+      // This may be an old event from another part of the fabric. The member is alive in this
+      // node's view, so it gets the chance to refute.
       const evidence = { failed_according_to: event.source_node, reason: event.reason }
       this.#suspect(member, 'neighbour_view', evidence, event.source_node)
       return 'applied'
@@ -675,11 +694,12 @@ export class Membership {
     return 'applied'
   }
 
-  // Changes of the table of members, whatever their cause.
+  // Changes to the member table, from any cause.
 
   /**
-   * @returns an event, if another process was linked under this name before: the neighbour gets it
-   *   as a claim to refute
+   * Records a new link to a member.
+   * @returns A `node_failed` event if a different process was linked under this node id before. It
+   *   is sent to the neighbour as a claim to refute.
    */
   #link(peer: string, instanceId: string): MembershipEvent | undefined {
     const member = this.#members.get(peer)
@@ -701,9 +721,9 @@ export class Membership {
       if (member.state === 'suspect') this.#recover(member, 'link_established')
       return undefined
     }
-    // Claims about the previous process do not hold for the new one. Its incarnation does, because
-    // other nodes compare with it. By refuting the returned claim, the new process raises its own
-    // above it.
+    // Claims about the previous process do not apply to the new one. The previous incarnation is
+    // kept, however, because other nodes compare against it. By refuting the returned claim, the
+    // new process raises its own incarnation above that one.
     this.#probing.abandon(peer)
     const joined = this.#createEvent('node_joined', member, 'restart', {
       previous_instance_id: previousInstance,
@@ -715,8 +735,8 @@ export class Membership {
   }
 
   /**
-   * Adds a member in the state that the event claims, and broadcasts the event. Undefined when the
-   * table is full.
+   * Adds a member in the state that the event claims, and broadcasts the event. Returns undefined
+   * if the table is full.
    */
   #add(event: MembershipEvent, heardFrom: string | null): Member | undefined {
     const member = this.#members.create(
@@ -737,7 +757,7 @@ export class Membership {
     this.#dissemination.broadcast(event)
   }
 
-  /** The member takes the state that the event claims. */
+  /** Moves a member to the state that the event claims. */
   #change(member: Member, event: MembershipEvent, heardFrom: string | null): void {
     const previous = member.state
     const state = CLAIMED_STATE[event.event_type]
@@ -755,7 +775,7 @@ export class Membership {
     if (isGone(member)) member.proxied = false
     this.#notify(event, previous, member)
     const wasGone = previous === 'failed' || previous === 'left'
-    // It missed the broadcasts while it was gone.
+    // The member missed the broadcasts while it was gone, so send it this node's view.
     if (state === 'alive' && wasGone && member.linked && this.#phase === 'alive')
       this.#dissemination.pushView(member.nodeId)
   }
@@ -834,7 +854,10 @@ export class Membership {
     this.#send(to, this.#messages.ack(probeId, to, this.#nodeId, updates))
   }
 
-  /** From a random moment on, so that nodes started together do not all work at once. */
+  /**
+   * Calls `run` periodically, starting at a random offset so that nodes started together do not all
+   * work at the same moment.
+   */
   #repeat(periodMs: number, run: () => void): void {
     this.#alarms.set(this.#random.next() * periodMs, () => {
       run()
@@ -852,16 +875,19 @@ export class Membership {
     return Math.max(this.#members.living + 1, this.#deps.directory?.size() ?? 0)
   }
 
-  // What this node knows.
+  // Queries
 
-  /** Undefined: not known here. The own node is alive from start to stop. */
+  /**
+   * Returns a node's state, or undefined if the node is unknown. This node itself is alive from
+   * `start` to `stop`.
+   */
   stateOf(nodeId: string): MemberState | undefined {
     if (nodeId !== this.#nodeId) return this.#members.get(nodeId)?.state
     return this.#phase === 'joining' ? undefined : this.#phase
   }
 
   /**
-   * Calls `observer` at every further change of another member's state, until the returned function
+   * Calls `observer` for every later change of another member's state, until the returned function
    * is called.
    */
   observe(observer: (change: MembershipChange) => void): () => void {
@@ -869,7 +895,7 @@ export class Membership {
     return () => this.#observers.delete(observer)
   }
 
-  /** The own node first. */
+  /** Returns all members, starting with this node. */
   members(): MemberSummary[] {
     const own: MemberSummary = {
       node_id: this.#nodeId,
@@ -922,7 +948,7 @@ export class Membership {
     }
   }
 
-  /** The last ones, oldest first. */
+  /** Returns the most recent probes, oldest first. */
   probes(): readonly ProbeRecord[] {
     return [...this.#probes]
   }
@@ -935,8 +961,8 @@ export class Membership {
     const timeout = suspicionBoundsMs(this.#population(), probeIntervalMs, suspicionAlpha, 1)
     return {
       /**
-       * Intervals and timeouts in seconds; `suspicion_timeout` is the least, at the present size of
-       * the group.
+       * Intervals and timeouts are in seconds. `suspicion_timeout` is the minimum for the current
+       * size of the group.
        */
       membership_info: {
         node_id: this.#nodeId,
@@ -945,7 +971,7 @@ export class Membership {
         probe_timeout: probeTimeoutMs / 1000,
         suspicion_timeout: timeout.minMs / 1000,
       },
-      /** The own node included while it runs. */
+      /** The counts include this node while it is running. */
       membership_counts: {
         total_nodes: this.#members.size + self,
         alive_nodes: counts.alive + self,

@@ -1,13 +1,13 @@
 /**
- * The envelopes of failure detection. They go only to linked nodes and are never passed on, so the
- * members for a path through the fabric stay empty.
+ * Builds the messages of failure detection. They are sent only to linked nodes and are never
+ * forwarded, so the envelope fields that describe a path through the fabric stay empty.
  */
 import type { Clock } from '../../base/index.ts'
 import type { MembershipEvent, SwimMessage } from '../../wire/index.ts'
 
 /**
- * `direct`: answer the sender. `relayed`: answer the sender, who asks for another node. `news`,
- * `view`: nothing to answer; see {@link MembershipEvent}s.
+ * The kind of a probe message. `direct` asks the receiver for an ack. `relayed` does the same on
+ * behalf of another node. `news` and `view` need no ack and only carry {@link MembershipEvent}s.
  */
 export type ProbeKind = 'direct' | 'relayed' | 'news' | 'view'
 
@@ -15,12 +15,12 @@ type Updates = readonly MembershipEvent[]
 
 /** The links to neighbours that take part in failure detection (`swim/1`). */
 export interface SwimLinks {
-  /** False when there is no link to `target`; never throws. */
+  /** Sends a message. Returns false if there is no link to `target`, and never throws. */
   send(target: string, message: SwimMessage): boolean
   targets(): readonly string[]
 }
 
-/** How long a message is valid, seconds. */
+/** How long a message is valid, in seconds. */
 const LIFETIME_SECONDS = 30
 const ENVELOPE = {
   vector_clock: {},
@@ -88,7 +88,10 @@ export function createSwimMessages(nodeId: string, clock: Clock) {
         ...carrying(updates),
       })
     },
-    /** `responder`: the node that is alive; this one, or the one it was asked to probe. */
+    /**
+     * Creates an ack. `responder` is the node that is confirmed to be alive: either this node or
+     * the one that it was asked to probe.
+     */
     ack: (probeId: string, asker: string, responder: string, updates: Updates) =>
       ack(probeId, asker, responder, updates),
     nack: (probeId: string, asker: string, updates: Updates) =>

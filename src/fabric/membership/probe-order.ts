@@ -1,7 +1,7 @@
 /**
- * The order of probes (SWIM §4.3): round robin over a shuffled list, shuffled anew after each pass.
- * Every target is probed once a pass, so that a failure is certainly found within two passes, and
- * no two nodes follow the same order.
+ * The order of probes (SWIM §4.3) is round robin over a list that is reshuffled after each pass.
+ * Every target is probed once per pass, so a failure is always detected within two passes, and no
+ * two nodes follow the same order.
  */
 import type { Random } from '../../base/index.ts'
 
@@ -13,8 +13,8 @@ export function createProbeOrder(random: Random) {
 
   return {
     /**
-     * The next target that is `eligible`; undefined when a whole new pass has none. `targets` is
-     * called at the beginning of a pass.
+     * Returns the next target that `eligible` accepts, or undefined if a whole new pass has none.
+     * `targets` is called at the start of each pass.
      */
     next(
       targets: () => readonly string[],
@@ -32,8 +32,8 @@ export function createProbeOrder(random: Random) {
       return undefined
     },
     /**
-     * The target has shown that it is alive: this pass needs not probe it. False when it was not to
-     * be probed any more.
+     * Removes a target from the current pass because it has shown that it is alive. Returns false
+     * if it was not in the rest of the pass.
      */
     spare(target: string): boolean {
       const place = pass.indexOf(target, at)
@@ -41,7 +41,7 @@ export function createProbeOrder(random: Random) {
       pass.splice(place, 1)
       return true
     },
-    /** A new target gets a random place in the rest of the pass. */
+    /** Inserts a new target at a random position in the rest of the pass. */
     insert(target: string): void {
       if (pass.indexOf(target, at) !== -1) return
       const place = at + random.int(pass.length - at + 1)

@@ -1,8 +1,9 @@
 /**
- * One probe from question to result (SWIM §3.1): ask the target. If it does not answer in time, let
- * k other nodes ask it. If they get no answer within another timeout either, it failed. A relay
- * without an answer reports that (`nack`, Lifeguard), which separates a dead target from a
- * requester that receives nothing. The same code relays the probes of other nodes.
+ * Runs each probe from start to result (SWIM §3.1). The target is asked directly first. If it does
+ * not answer in time, k other nodes are asked to probe it. If they also get no answer within
+ * another timeout, the probe has failed. A relay that gets no answer reports this with a `nack`
+ * (Lifeguard), which distinguishes a dead target from a requester that receives nothing. The same
+ * class relays the probes of other nodes.
  */
 import type { Env } from '../../base/index.ts'
 import type { MembershipAck, MembershipIndirectProbe } from '../../wire/index.ts'
@@ -14,8 +15,8 @@ import type { Members } from './members.ts'
 import type { SwimLinks, SwimMessages } from './messages.ts'
 
 /**
- * `timeout`: no answer, and no relay left to ask. `failure`: the link was gone, and there was no
- * relay to ask.
+ * The result of a probe. `timeout` means that the target did not answer and no relay could be
+ * asked. `failure` means that the link was lost and no relay could be asked.
  */
 export type ProbeResult =
   | 'success'
@@ -24,7 +25,10 @@ export type ProbeResult =
   | 'indirect_success'
   | 'indirect_failure'
 
-/** `round`: the next one in order. `link_lost`: its link ended without a goodbye. */
+/**
+ * Why a probe was started. `round` means that the target was next in the probe order, and
+ * `link_lost` means that its link ended without a goodbye.
+ */
 export type ProbeCause = 'round' | 'link_lost'
 
 /** A finished probe, as kept for the operator. */
@@ -33,12 +37,15 @@ export interface ProbeRecord {
   readonly target_node: string
   readonly cause: ProbeCause
   readonly result: ProbeResult
-  /** Unix seconds. */
+  /** When the probe started, in Unix seconds. */
   readonly started_at: number
   readonly duration_ms: number
   readonly relays_asked: number
   readonly nacks: number
-  /** This process was paused when the time was up, and waited once more. */
+  /**
+   * True if this process was paused when the timeout fired, so the probe waited for one more
+   * timeout.
+   */
   readonly extended: boolean
 }
 
@@ -49,7 +56,7 @@ export interface ProbingDeps {
   readonly messages: SwimMessages
   readonly alarms: Alarms
   readonly awareness: Awareness
-  /** Adds broadcasts to every message. */
+  /** Supplies the broadcasts that are piggybacked on every message. */
   readonly dissemination: Pick<Dissemination, 'updatesFor'>
   onResult(record: ProbeRecord): void
 }
@@ -58,7 +65,7 @@ export interface ProbingOptions {
   readonly probeTimeoutMs: number
   readonly indirectProbes: number
   readonly lifeguard: boolean
-  /** Lateness of a timer from which on the silence of a target proves nothing. */
+  /** If a timer is later than this, the process was paused, and a missing answer proves nothing. */
   readonly pauseMs: number
 }
 
@@ -68,7 +75,7 @@ interface Probe {
   readonly cause: ProbeCause
   readonly startedMs: number
   readonly startedAt: number
-  /** Undefined while only the target was asked. */
+  /** The relays that were asked, or undefined while only the target has been asked. */
   relays: Set<string> | undefined
   readonly nackedBy: Set<string>
   extended: boolean
@@ -89,9 +96,9 @@ export class Probing {
   readonly #idPrefix: string
   #sequence = 0
   readonly #probes = new Map<string, Probe>()
-  /** The same probes; a target has one at most. */
+  /** The same probes as in `#probes`, by target. Each target has at most one. */
   readonly #probeOf = new Map<string, Probe>()
-  /** Probes for other nodes, by the id under which this node sent them on. */
+  /** The probes relayed for other nodes, by the id under which this node sent them. */
   readonly #relays = new Map<string, Relay>()
   readonly #counts = {
     skipped_total: 0,
@@ -110,8 +117,8 @@ export class Probing {
   }
 
   /**
-   * False when there is no link to it, or too many probes are running. A target that is being
-   * probed is not probed twice.
+   * Starts a probe. Returns false if there is no link to the target, the target is already being
+   * probed, or too many probes are running.
    */
   start(target: string): boolean {
     if (this.#probes.size >= PROBES_ACTIVE_MAX || this.#probeOf.has(target)) {
@@ -127,7 +134,10 @@ export class Probing {
     return true
   }
 
-  /** The link to it ended: only other nodes can still reach it. */
+  /**
+   * Probes a target through relays after its link has ended, because only other nodes can still
+   * reach it.
+   */
   linkLost(target: string): void {
     const probe = this.#probeOf.get(target)
     if (probe === undefined) {
@@ -140,13 +150,13 @@ export class Probing {
     }
   }
 
-  /** Ends the probe of a target whose state is known by other means. */
+  /** Cancels the probe of a target whose state has been learned by other means. */
   abandon(target: string): void {
     const probe = this.#probeOf.get(target)
     if (probe !== undefined) this.#close(probe)
   }
 
-  /** The answer to a probe of this node, or to one that it relayed. */
+  /** Handles the answer to one of this node's own probes, or to a probe that it relayed. */
   onAck(from: string, ack: MembershipAck): void {
     const probe = this.#probes.get(ack.probe_id)
     const relay = this.#relays.get(ack.probe_id)
@@ -160,7 +170,7 @@ export class Probing {
     }
   }
 
-  /** Probes another node for `from`, which got no answer from it. */
+  /** Probes a node on behalf of `from`, which got no answer from that node. */
   relay(from: string, ask: MembershipIndirectProbe): void {
     const target = ask.target_node
     const id = this.#nextId()
@@ -192,7 +202,7 @@ export class Probing {
     }
   }
 
-  // Probes of this node.
+  // This node's own probes
 
   #open(target: string, cause: ProbeCause): Probe {
     const { clock } = this.#deps.env
@@ -227,7 +237,7 @@ export class Probing {
 
   #onTimeout(probe: Probe, latenessMs: number): void {
     if (this.#wasPaused(latenessMs) && !probe.extended) {
-      // The answer may wait unread in this process.
+      // This process was paused, so the answer may have arrived without being read yet.
       probe.extended = true
       this.#counts.extended_total++
       this.#wait(probe)
@@ -251,11 +261,11 @@ export class Probing {
     this.#wait(probe)
   }
 
-  /** Living neighbours that could probe `target`. */
+  /** Returns live neighbours that could probe `target`. */
   #relaysFor(target: string): string[] {
     const { env, links, members } = this.#deps
     const count = this.#options.indirectProbes
-    // A few more than needed, because some may be suspects themselves.
+    // Sample more than needed, because some of them may be suspects themselves.
     return env.random
       .sample(links.targets(), 2 * count + 2)
       .filter((id) => id !== target && (members.get(id)?.state ?? 'alive') === 'alive')
@@ -289,14 +299,17 @@ export class Probing {
     })
   }
 
-  // Probes for other nodes.
+  // Probes relayed for other nodes
 
   #endRelay(id: string, relay: Relay): void {
     this.#deps.alarms.cancel(relay.alarm)
     this.#relays.delete(id)
   }
 
-  /** Reports a missing answer. A later answer is still passed on. */
+  /**
+   * Schedules a nack for the case that the target does not answer. An answer that arrives after the
+   * nack is still forwarded.
+   */
   #armNack(id: string, relay: Relay, isExtended: boolean): void {
     const { alarms } = this.#deps
     const { probeTimeoutMs } = this.#options

@@ -1,15 +1,16 @@
 /**
- * How long a suspect has time to refute (Lifeguard, arXiv:1707.00788 §IV-B).
+ * Computes how long a suspect has to refute (Lifeguard, arXiv:1707.00788 §IV-B).
  *
- * A single accuser may itself be in trouble, so with only one the wait is long. Each further member
- * with the same suspicion makes it more likely, and shortens the wait, down to that of plain SWIM.
+ * A single accuser may itself be faulty, so the timeout is long while there is only one. Each
+ * further member with the same suspicion makes a failure more likely and shortens the timeout, down
+ * to that of plain SWIM.
  */
 import { SUSPECTERS_CERTAIN, SUSPECTERS_MAX } from './constants.ts'
 
 /**
- * Milliseconds from the beginning of a suspicion to the verdict: `maxMs` without confirmation,
- * falling with the logarithm of their number to `minMs` at `expected` confirmations. With
- * `expected` 0 no other member could confirm, and it is `minMs`.
+ * Returns the time from the start of a suspicion to the verdict, in milliseconds. It is `maxMs`
+ * without confirmations, and falls logarithmically to `minMs` at `expected` confirmations. If
+ * `expected` is 0, no other member could confirm, so the result is `minMs`.
  */
 function suspicionTimeoutMs(
   confirmations: number,
@@ -23,8 +24,9 @@ function suspicionTimeoutMs(
 }
 
 /**
- * The two limits of the timeout in a group of `members`: alpha * log10(members) probe intervals, in
- * which news reaches every member and a refutation comes back, and `beta` times that.
+ * Returns the bounds of the suspicion timeout in a group of `members` nodes. The minimum is alpha *
+ * log10(members) probe intervals, which is enough for the suspicion to reach every member and for a
+ * refutation to come back. The maximum is `beta` times that.
  */
 export function suspicionBoundsMs(
   members: number,
@@ -36,13 +38,13 @@ export function suspicionBoundsMs(
   return { minMs, maxMs: Math.max(1, beta) * minMs }
 }
 
-/** From 0 (no member suspects it) to 1 (three members do, or more). */
+/** Returns the suspicion level, from 0 (no accusers) to 1 (three or more accusers). */
 export function suspicionLevel(suspecters: number): number {
   return Math.min(1, suspecters / SUSPECTERS_CERTAIN)
 }
 
 export interface Suspicion {
-  /** Monotonic. */
+  /** When the suspicion started, in monotonic milliseconds. */
   readonly startedMs: number
   readonly expected: number
   readonly minMs: number
@@ -50,13 +52,17 @@ export interface Suspicion {
   /** The accusers, with their events, in order of arrival. */
   readonly suspecters: Map<string, { readonly eventId: string; readonly at: number }>
   /**
-   * How often this process was paused when the time was up, and waited a little longer for messages
-   * that may have arrived meanwhile.
+   * The number of times that the timeout was extended because this process was paused when it
+   * fired. An extension allows time to read the messages that arrived during the pause.
    */
   extensions: number
 }
 
-/** Whether `by` is a new accuser. `at`: Unix seconds. */
+/**
+ * Adds `by` as an accuser. Returns false if it already is one or the limit of accusers has been
+ * reached.
+ * @param at The time of the accusation, in Unix seconds.
+ */
 export function confirmSuspicion(
   suspicion: Suspicion,
   by: string,
@@ -68,7 +74,10 @@ export function confirmSuspicion(
   return true
 }
 
-/** When the suspicion becomes a verdict, by present knowledge; monotonic ms. */
+/**
+ * Returns the time at which the suspect will be declared failed, given the confirmations so far, in
+ * monotonic milliseconds.
+ */
 export function suspicionDeadlineMs({
   startedMs,
   expected,

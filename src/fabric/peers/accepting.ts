@@ -1,7 +1,8 @@
 /**
- * Accepted connections, each of which may turn out to be a peer's. The first valid `server` frame
- * identifies it, once. Until then, frames of the fabric are served only where another link proves
- * their sender, so that no node enters the catalog past the authorisation.
+ * Handles accepted connections, any of which may turn out to come from a peer. The first valid
+ * `server` frame fixes the connection's identity. Until then, fabric frames are served only if
+ * another link proves who sent them, so that no node can enter the catalog without being
+ * authorised.
  */
 import type { CloseInfo, Connection, OutboundObject } from '../../transport/index.ts'
 import {
@@ -24,9 +25,12 @@ import { newLink, type PeerCore } from './peer-core.ts'
 import type { Refusal } from './ports.ts'
 
 /**
- * `handled`: nothing left to do. `refused`: counted and, where the protocol has an answer,
- * answered. `not_served`: no frame for peers, or its role is not served; the caller answers as it
- * does for any unknown role.
+ * What became of a frame on an accepted connection.
+ *
+ * - `handled`: The caller has nothing left to do.
+ * - `refused`: The frame was counted, and answered if the protocol defines an answer.
+ * - `not_served`: It is not a peer frame, or its role is not served. The caller responds
+ *   as it does for any unknown role.
  */
 export type AcceptedOutcome = 'handled' | 'refused' | 'not_served'
 
@@ -36,7 +40,7 @@ const IGNORED_TEXT: Readonly<Record<GoodbyeIgnored, string>> = {
   own_id: 'this is the url of the node asked',
 }
 
-/** One accepted connection, from the first frame that only nodes send. */
+/** The state of one accepted connection, created at the first frame that only nodes send. */
 export class AcceptedPeer {
   readonly #core: PeerCore
   readonly #goodbyes: Goodbyes
@@ -44,10 +48,13 @@ export class AcceptedPeer {
   readonly #isTenant: boolean
   /** Set by the first valid STATUS. */
   #link: OwnedLink | undefined
-  /** Frames that came before it. */
+  /** The frames that arrived before the first valid STATUS. */
   #early: EarlyFrames | undefined
 
-  /** @param isTenant whether the connection is a tenant's: then it is a client's */
+  /**
+   * @param isTenant True if the connection belongs to a tenant, in which case it is treated as a
+   *   client's.
+   */
   constructor(core: PeerCore, goodbyes: Goodbyes, connection: Connection, isTenant: boolean) {
     this.#core = core
     this.#goodbyes = goodbyes
@@ -55,18 +62,18 @@ export class AcceptedPeer {
     this.#isTenant = isTenant
   }
 
-  /** The identity of the connection, once it is known. */
+  /** The link, once the peer has identified itself and until the link ends. */
   get link(): PeerLink | undefined {
     return this.#link?.gone === true ? undefined : this.#link
   }
 
   /**
-   * A frame of role `server`, or of any other role that peers serve. Answers go out in the order
-   * the protocol fixes.
+   * Handles a frame with the role `server`, or with any other role that peers serve. Replies are
+   * sent in the order that the protocol requires.
    */
   receive(frame: Frame, text: string | undefined): AcceptedOutcome {
     const link = this.#link
-    // The connection is closing: later frames are ignored.
+    // The connection is closing, so later frames are ignored.
     if (link?.gone === true) return 'refused'
     if (frame.role === 'server') return this.#receiveServerFrame(frame)
     if (typeof frame.role !== 'string' || this.#core.deps.handlers.get(frame.role) === undefined)
@@ -83,7 +90,7 @@ export class AcceptedPeer {
     return 'handled'
   }
 
-  /** To be called once, when the connection has ended. */
+  /** Must be called once, when the connection has ended. */
   closed(info: CloseInfo): void {
     this.#early?.close()
     if (this.#link !== undefined) this.#core.closed(this.#link, info)
@@ -113,7 +120,7 @@ export class AcceptedPeer {
       : this.#receiveStatus(this.#link, body, u)
   }
 
-  /** Identifies the connection. */
+  /** Handles the first STATUS, which identifies the peer. */
   #receiveFirstStatus(body: StatusBody, u: string): AcceptedOutcome {
     const core = this.#core
     const connection = this.#connection
@@ -124,7 +131,7 @@ export class AcceptedPeer {
       this.#checkRoom(nodeId) ??
       core.admission.checkRate(clusterId)
     if (refusal !== undefined) {
-      // A node that dialed itself under an alias recognises this by our status.
+      // Sending this node's status lets it recognise that it has dialed itself under an alias.
       if (refusal.reason === 'self') core.sendStatus({ connection, status: newStatusTrack() })
       return this.#refuse(u, refusal, nodeId, clusterId)
     }
@@ -169,7 +176,7 @@ export class AcceptedPeer {
       const refusal =
         this.#core.admission.check(nodeId, clusterId, '', connection) ??
         this.#checkCredential(nodeId)
-      // A repeated goodbye is allowed, and one in the name of this node is ignored.
+      // A repeated goodbye is allowed, and a goodbye in this node's own name is ignored below.
       const isRefused = refusal?.reason !== 'departed' && refusal?.reason !== 'own_id_in_use'
       if (refusal !== undefined && isRefused) return this.#refuse(u, refusal, nodeId, clusterId)
     }
@@ -184,7 +191,10 @@ export class AcceptedPeer {
     return 'handled'
   }
 
-  /** Why the credential of the connection does not admit this node; undefined when it does. */
+  /**
+   * Returns the refusal if the connection's credential does not admit the node `nodeId`, or
+   * undefined if it does.
+   */
   #checkCredential(nodeId: string): Refusal | undefined {
     const { links, options } = this.#core
     const { method, name, role } = this.#connection.identity
@@ -226,7 +236,7 @@ export class AcceptedPeer {
     return { reason: 'too_many_peers', message: 'Connection rejected: too many peers.' }
   }
 
-  /** Answers with the reason, and ends the connection. */
+  /** Replies with the reason for a refusal and closes the connection. */
   #refuse(u: string, refusal: Refusal, nodeId: string, clusterId: string): AcceptedOutcome {
     this.#core.admission.noteRefusal(refusal, this.#connection.remote, nodeId, clusterId)
     this.#answerError(u, RPC_CODES.executionFailed, refusal.message)
@@ -248,18 +258,19 @@ export class AcceptedPeer {
     try {
       transmit(this.#connection, frame)
     } catch {
-      // The frame is smaller than any limit. If sending fails, the connection will end anyway.
+      // The frame is below every size limit, so a failure to send means that the connection is
+      // ending anyway.
     }
   }
 }
 
-/** The type of an unknown server message, as the answer names it. */
+/** Formats the type of an unknown server message for the error reply. */
 function shownType(what: unknown): string {
   if (typeof what === 'string') return what.slice(0, 100)
   return what === undefined || what === null ? 'None' : typeof what
 }
 
-/** The credential of a connection, in words. */
+/** Describes a connection's credential for a refusal message. */
 function shownBy({ identity: { method, name, role } }: Connection): string {
   if (name === undefined) return role === 'client' ? 'this port' : 'the connection of a tenant'
   if (method === 'api-key') return `the API key '${name}'`

@@ -1,4 +1,4 @@
-/** Decides which nodes may be peers of this one, and remembers those that were refused. */
+/** Decides which nodes may be peers of this node, and remembers the ones that were refused. */
 import { BoundedQueue, KeyedRateLimiter, type LogScope } from '../../base/index.ts'
 import type { OncePer } from '../../telemetry/index.ts'
 import type { Connection } from '../../transport/index.ts'
@@ -30,11 +30,11 @@ export class Admission {
   readonly #oncePerPeer: OncePer
   readonly #log: LogScope
   readonly #goodbyeLog: LogScope
-  /** Undefined: foreign clusters may connect at any rate. */
+  /** Limits the connection rate of each foreign cluster. Undefined if no limit is configured. */
   readonly #foreignRates: KeyedRateLimiter | undefined
   readonly #refusals = new BoundedQueue<RefusalRecord>(EVENTS_KEPT)
   #isStopping = false
-  /** Nobody is admitted until this is false again. */
+  /** While this is true, no peer is admitted. */
   isDetached = false
   readonly refused = { ...NO_REFUSALS }
 
@@ -66,17 +66,17 @@ export class Admission {
     return this.#isStopping
   }
 
-  /** From now on nobody is admitted. */
+  /** Stops admitting peers permanently. */
   stop(): void {
     this.#isStopping = true
   }
 
-  /** Whether this node may link to that cluster and node. */
+  /** Decides whether this node may link to the given cluster and node. */
   federationAllows(clusterId: string, nodeId?: string): FederationDecision {
     return decideFederation(this.#policy, this.#deps.self.clusterId, clusterId, nodeId)
   }
 
-  /** Why a node with this identity can not be a peer; undefined when it can. */
+  /** Returns the refusal if a node with this identity cannot be a peer, or undefined if it can. */
   check(
     nodeId: string,
     clusterId: string,
@@ -98,8 +98,8 @@ export class Admission {
   }
 
   /**
-   * Counts a connection of a node of this cluster; returns a refusal when there were too many
-   * lately.
+   * Counts a connection from the given cluster. Returns a refusal if that cluster is foreign and
+   * has exceeded its rate limit.
    */
   checkRate(clusterId: string): Refusal | undefined {
     const rates = this.#foreignRates
@@ -126,8 +126,8 @@ export class Admission {
     this.#options.onRefused?.(record)
     if (reason === 'departed' && this.#goodbyeLog.debugOn)
       this.#goodbyeLog.debug(`refused because departed peer=${shown} remote=${remote}`)
-    // One list of peers for all nodes is the usual case, and a node cannot know every name of its
-    // own.
+    // A connection to self deserves no warning. All nodes usually share one list of peers, and a
+    // node cannot know all of its own names.
     if (reason === 'self') return
     if (reason === 'federation' && this.#policy.logConnectionRejections === false) return
     this.#oncePerPeer.log(`refused ${remote}`, (more) => {
@@ -137,7 +137,7 @@ export class Admission {
     })
   }
 
-  /** The latest refused peers, oldest first. */
+  /** Returns the most recent refusals, oldest first. */
   refusals(): readonly RefusalRecord[] {
     return [...this.#refusals]
   }
@@ -165,7 +165,10 @@ export class Admission {
     return undefined
   }
 
-  /** @param clusterId a foreign cluster */
+  /**
+   * Checks the TLS and certificate requirements for a connection with another cluster.
+   * @param clusterId The id of a foreign cluster.
+   */
   #checkSecurity(clusterId: string, connection: PeerConnection): Refusal | undefined {
     const { dialed, identity, protocol } = connection
     const isSecure = protocol === 'wss' || protocol === 'tcps'

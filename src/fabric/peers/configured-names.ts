@@ -1,7 +1,7 @@
 /**
- * Configured peers under other spellings than their node ids: `WS://localhost:7400/` is the node
- * `ws://127.0.0.1:7400`, known before it is dialled. So a node does not dial itself, one that said
- * goodbye, or one that is linked already.
+ * Matches configured peer URLs to node ids that are spelled differently. For example,
+ * `WS://localhost:7400/` is recognised as the node `ws://127.0.0.1:7400` before it is dialed. This
+ * keeps a node from dialing itself, a node that said goodbye, or a node that is already linked.
  */
 import { comparableNodeUrl } from '../../base/index.ts'
 
@@ -9,7 +9,7 @@ export function createConfiguredNames(
   urls: readonly string[],
   addAlias: (alias: string, nodeId: string) => void,
 ) {
-  /** URLs whose node is not known yet, by their normal form. */
+  /** The URLs whose node is not known yet, keyed by their normalised form. */
   const waiting = new Map<string, string[]>()
   for (const url of urls) {
     const form = comparableNodeUrl(url)
@@ -18,7 +18,7 @@ export function createConfiguredNames(
     else same.push(url)
   }
   return {
-    /** A node was found: configured URLs that name it become its aliases. */
+    /** Registers the configured URLs that refer to a newly discovered node as its aliases. */
     heardOf(nodeId: string): void {
       if (waiting.size === 0) return
       const form = comparableNodeUrl(nodeId)

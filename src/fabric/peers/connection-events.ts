@@ -1,31 +1,34 @@
 /**
- * When peers came and went, and why: `connection_established` with the first usable link to a node,
- * `connection_lost` once, when its last one ends. The last events are kept, and how often each peer
- * reconnected, to answer "which peers keep reconnecting?".
+ * Records when peers connected and disconnected, and why. `connection_established` is published
+ * with the first usable link to a node, and `connection_lost` is published once, when its last link
+ * ends. Recent events and each peer's reconnect counts are kept, to answer the question "which
+ * peers keep reconnecting?".
  */
 import { BoundedQueue, type Clock, type LogScope } from '../../base/index.ts'
 import { errorLine, type GoodbyeReason } from '../../wire/index.ts'
 import { EVENTS_KEPT, FLAP_WINDOW_MS, FLAPS_KEPT, RECONNECT_HISTORIES_MAX } from './constants.ts'
 
-/** Why the last link went. */
+/** The reason why the last link to a peer ended. */
 export type LostWhy =
-  /** The connection ended by itself; code and reason say how. */
+  /**
+   * The connection ended without this node closing it. The close code and reason have the details.
+   */
   | 'closed'
   /** The peer said goodbye. */
   | 'goodbye'
-  /** Another process now has the url. */
+  /** A different process now uses the peer's URL. */
   | 'restarted'
-  /** A status came from a peer that is marked departed. */
+  /** A status message arrived from a peer that is marked as departed. */
   | 'departed'
   /** This node is shutting down. */
   | 'stopping'
-  /** This node closed it on purpose. */
+  /** This node closed the link deliberately. */
   | 'dropped'
 
 interface PeerEvent {
   readonly node_url: string
   readonly local_node_url: string
-  /** Unix seconds. */
+  /** The time of the event, in Unix seconds. */
   readonly timestamp: number
 }
 
@@ -41,10 +44,13 @@ export interface ConnectionLost extends PeerEvent {
   readonly cluster_id: string
   readonly link: 'dialed' | 'accepted'
   readonly why: LostWhy
-  /** Close code and reason of the last link; code 1000 and the cause when this node closed it. */
+  /**
+   * The close code and reason of the last link. If this node closed the link, the code is 1000 and
+   * the reason states the cause.
+   */
   readonly code: number
   readonly reason: string
-  /** Reason of the goodbye that ended it. */
+  /** The reason given in the goodbye, if a goodbye ended the link. */
   readonly goodbye?: GoodbyeReason
 }
 
@@ -61,27 +67,30 @@ export interface ReconnectHistory {
   readonly node_url: string
   readonly established: number
   readonly lost: number
-  /** Times it was established again after a loss. */
+  /** The number of times that the connection was established again after a loss. */
   readonly reconnects: number
   readonly restarts: number
   /**
-   * How often, in the last 10 minutes, a link to the same process broke without a goodbye and was
-   * made again; counted up to 32.
+   * How many times in the last 10 minutes a link to the same process broke without a goodbye and
+   * was established again. The count is capped at 32.
    */
   readonly reconnects_10m: number
   /**
-   * When another process was linked after one that ended without a goodbye, Unix seconds, the
-   * latest last: the last 32 since a goodbye.
+   * The times at which a new process was linked after the previous one ended without a goodbye, in
+   * Unix seconds and oldest first. At most 32 are kept, and a goodbye clears the list.
    */
   readonly crash_restarts_at: readonly number[]
-  /** The same after one that said goodbye, unless for maintenance: the last 32. */
+  /**
+   * The times at which a new process was linked after the previous one said goodbye, except for
+   * maintenance. The last 32 are kept, in Unix seconds.
+   */
   readonly goodbye_restarts_at: readonly number[]
   /**
-   * When a process was linked again that another one had replaced, Unix seconds, the latest last:
-   * the last 32. Two processes use the URL.
+   * The times at which a process was linked again after another had replaced it, which indicates
+   * that two processes use the same URL. The last 32 are kept, in Unix seconds and oldest first.
    */
   readonly returned_at: readonly number[]
-  /** Unix seconds. */
+  /** When a connection was last established, in Unix seconds. */
   readonly last_established_at: number | null
   readonly last_lost_at: number | null
   readonly last_why: LostWhy | null
@@ -97,7 +106,7 @@ export interface ConnectionEventsDeps {
   readonly nodeId: string
 }
 
-/** Processes of a peer remembered after they were replaced. */
+/** The number of replaced processes that are remembered for each peer. */
 const REPLACED_KEPT = 4
 
 export class ConnectionEvents {
@@ -140,7 +149,7 @@ export class ConnectionEvents {
   }
 
   /**
-   * Calls `listener` with every further event, until the returned function is called. If a listener
+   * Calls `listener` for every later event, until the returned function is called. If one listener
    * throws, the others still run.
    */
   observe(listener: (event: ConnectionEvent) => void): () => void {
@@ -148,12 +157,12 @@ export class ConnectionEvents {
     return () => this.#listeners.delete(listener)
   }
 
-  /** The last events, oldest first. */
+  /** Returns the most recent events, oldest first. */
   recent(): readonly ConnectionEvent[] {
     return [...this.#kept]
   }
 
-  /** Most reconnects first. */
+  /** Returns the connection history of each peer, with the most reconnects first. */
   reconnects(): ReconnectHistory[] {
     return [...this.#histories.values()]
       .map(
@@ -221,7 +230,8 @@ export class ConnectionEvents {
 }
 
 /**
- * A goodbye ends a series of crashes. A peer that does not identify its processes has empty ids.
+ * Updates a peer's restart history when a different process is linked. A goodbye ends a series of
+ * crashes. A peer that does not identify its processes has empty instance ids.
  */
 function noteProcess(
   history: History,
@@ -247,13 +257,19 @@ function noteProcess(
 type History = {
   -readonly [K in Exclude<keyof ReconnectHistory, 'reconnects_10m'>]: ReconnectHistory[K]
 } & {
-  /** Its last goodbye was for maintenance, such as a reload: its return is planned. */
+  /**
+   * True if the peer's last goodbye was for maintenance, such as a reload, so that its return is
+   * expected.
+   */
   isInMaintenance?: boolean
-  /** The process of the latest link. */
+  /** The instance id of the process on the latest link. */
   instanceId: string
-  /** Processes before it, the latest last. */
+  /** The instance ids of the earlier processes, oldest first. */
   replaced: readonly string[]
-  /** When the link to it was made again after breaking without a goodbye, monotonic ms. */
+  /**
+   * The times at which the link was established again after breaking without a goodbye, in
+   * monotonic milliseconds.
+   */
   readonly flapsMs: number[]
 }
 

@@ -1,97 +1,111 @@
 /**
- * Numbers of the links to other nodes, each with its unit and reason. What an operator may change
- * is an option; these are not.
+ * Constants for the links to other nodes, each with its unit and reason. They are not configurable;
+ * anything that an operator may change is an option instead.
  */
 
 /**
- * Largest frame towards a reference node on a link it dialed, bytes: it closes such a link above 1
- * MiB, and this leaves room for headers.
+ * The target size limit, in bytes, of frames sent to a node of the Python implementation on a link
+ * that it dialed. Such a node closes the link on a frame above 1 MiB, and this value leaves room
+ * for headers.
  */
 export const REFERENCE_FRAME_BYTES_MAX = 900_000
 /**
- * Largest frame that a reference node accepts on a link it dialed, bytes. A larger one is never
- * sent to it.
+ * The largest frame, in bytes, that a node of the Python implementation accepts on a link that it
+ * dialed. A larger frame is never sent to it.
  */
 export const REFERENCE_FRAME_BYTES_HARD_MAX = 1024 * 1024
 
 /**
- * A node with extensions sends its status after a change, and at the latest after this time, ms.
- * That is below the 30 s within which both directions of a link must carry a frame (a reference
- * node closes after 60 s without one).
+ * A node with extensions sends its status after each change, and at least once in this many
+ * milliseconds. That is below the 30 s within which each direction of a link must carry a frame (a
+ * node of the Python implementation closes a link after 60 s without one).
  */
 export const STATUS_REFRESH_MS = 20_000
 /**
- * The same between nodes with `status/1`, ms: their gossip shows that they live, and the rest of a
- * status hardly changes. Older releases count one as out of date after 125 s.
+ * The status refresh interval between nodes with `status/1`, in milliseconds. It is longer because
+ * their gossip already shows that they are alive, and the rest of a status rarely changes. Older
+ * releases consider a status outdated after 125 s.
  */
 export const STATUS_REST_REFRESH_MS = 100_000
 /**
- * Changes of status within this time are sent in one frame, ms: clients come and go many times a
- * second.
+ * Status changes within this many milliseconds are combined into one frame, because clients can
+ * connect and disconnect many times a second.
  */
 export const STATUS_CHANGE_PACE_MS = 2_000
 /**
- * A wall clock that was set by more than this, s, is a change of status: others tell by it whose
- * clock is off. Time services correct less all the time.
+ * A step of the wall clock by more than this many seconds counts as a status change, because other
+ * nodes use the status to detect whose clock is wrong. Time services make smaller corrections all
+ * the time.
  */
 export const STATUS_CLOCK_STEP_SECONDS = 5
 /**
- * Timeout for the status of a dialed peer, ms. Reference nodes send it at once; the rest is round
- * trip.
+ * How long to wait for the status of a dialed peer, in milliseconds. Nodes of the Python
+ * implementation send it immediately, so the time only has to cover the round trip.
  */
 export const IDENTIFY_TIMEOUT_MS = 5_000
 /**
- * How long a link stays open after a newer one of the same process replaced it, ms: frames under
- * way still arrive, and the other side switches over before the old link ends.
+ * How long a link stays open after a newer link to the same process has replaced it, in
+ * milliseconds. This lets frames in flight arrive, and lets the peer switch over before the old
+ * link closes.
  */
 export const SUPERSEDED_LINGER_MS = 1_000
-/** How many frames are kept that arrive on a dialed link before its peer's status. */
+/** The maximum number of frames buffered on a dialed link before the peer's status arrives. */
 export const EARLY_FRAMES_MAX = 256
 /**
- * Longest total of the frames kept on an accepted connection before its peer's status, characters:
- * many times that of a call or a publication.
+ * The maximum total length, in characters, of the frames buffered on an accepted connection before
+ * the peer's status arrives. It is many times the size of a call or a publication.
  */
 export const EARLY_CHARACTERS_MAX = 256 * 1024
 /**
- * How long a call that came before the STATUS of its sender waits for a link to that node, ms: it
- * must be answered within a second.
+ * How long a call that arrived before its sender's STATUS waits for a link to that sender, in
+ * milliseconds. The call must be answered within a second.
  */
 export const EARLY_LINK_TIMEOUT_MS = 700
 
-/** Connection events kept for the operator. */
+/** The number of connection events kept for operators to inspect. */
 export const EVENTS_KEPT = 100
 /**
- * Peers whose reconnects are counted; the one without an event for the longest time is dropped
- * first.
+ * The maximum number of peers whose reconnects are counted. The peer with the oldest last event is
+ * dropped first.
  */
 export const RECONNECT_HISTORIES_MAX = 1_000
-/** Period for the count of links that come and go, ms, and how many times are kept of each peer. */
+/**
+ * The window, in milliseconds, over which link flaps are counted, and the number of timestamps kept
+ * for each peer.
+ */
 export const FLAP_WINDOW_MS = 600_000
 export const FLAPS_KEPT = 32
 /**
- * Most statuses of peers that are neither linked nor in the directory: enough to see who came and
- * went, without room for a flood of names.
+ * The maximum number of statuses kept for peers that are neither linked nor in the directory. It is
+ * enough to see which peers came and went, but too small to hold a flood of node ids.
  */
 export const STATUSES_UNLISTED_MAX = 1_000
-/** Most names in each list of a status; real lists are far shorter. */
+/** The maximum number of names in each list of a status. Real lists are far shorter. */
 export const STATUS_NAMES_MAX = 10_000
 /**
- * Most departures that are remembered; the oldest is dropped first. Each is kept for the grace
- * period only.
+ * The maximum number of remembered departures. The oldest is dropped first, and each is kept only
+ * for the grace period.
  */
 export const DEPARTURES_MAX = 10_000
-/** Most other names of peers (host names, other interfaces) under which they were dialed. */
+/**
+ * The maximum number of aliases, such as host names or other interfaces, under which peers were
+ * dialed.
+ */
 export const ALIASES_MAX = 1_000
-/** Nodes in the directory; the catalog bounds the owners it is fed from by the same number. */
+/**
+ * The maximum number of nodes in the directory. The catalog, which feeds the directory, limits its
+ * owners to the same number.
+ */
 export const DIRECTORY_NODES_MAX = 10_000
-/** Identified accepted links; one more is refused. */
+/** The maximum number of identified accepted links. Further ones are refused. */
 export const ACCEPTED_LINKS_MAX = 10_000
-/** Characters of a node url, cluster id or instance id. */
+/** The maximum length of a node URL, cluster id or instance id, in characters. */
 export const ID_LENGTH_MAX = 512
 
 /**
- * Timeout of the dial, and again of the answer, when saying goodbye to a node without a link, ms.
+ * When saying goodbye to a node without a link, the timeout in milliseconds for the dial, and then
+ * again for the reply.
  */
 export const GOODBYE_DIAL_TIMEOUT_MS = 350
-/** Most foreign clusters whose rate of connections is tracked. */
+/** The maximum number of foreign clusters whose connection rate is tracked. */
 export const FOREIGN_CLUSTERS_MAX = 10_000

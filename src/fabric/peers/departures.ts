@@ -1,9 +1,10 @@
 /**
- * Nodes that said goodbye. For a grace period, a departed process is not admitted again, so that it
- * does not come and go while it shuts down; a new process at the same url is accepted at once.
+ * Tracks the nodes that said goodbye. A departed process is not admitted again for a grace period,
+ * so that it does not reconnect repeatedly while it shuts down. A new process at the same URL is
+ * accepted immediately.
  *
- * The period starts when the goodbye is received, by this node's monotonic clock; the sender's
- * clock does not matter.
+ * The period starts when the goodbye is received and is measured on this node's monotonic clock, so
+ * the sender's clock does not matter.
  */
 import { type Clock, type LogScope, silentLog } from '../../base/index.ts'
 import type { GoodbyeReason } from '../../wire/index.ts'
@@ -11,11 +12,11 @@ import { DEPARTURES_MAX } from './constants.ts'
 
 export interface Departure {
   readonly node_url: string
-  /** Empty when the goodbye named none. */
+  /** The instance id of the departed process, or an empty string if the goodbye had none. */
   readonly instance_id: string
   readonly cluster_id: string
   readonly reason: GoodbyeReason
-  /** Unix seconds of the reception. */
+  /** When the goodbye was received, in Unix seconds. */
   readonly departed_at: number
 }
 
@@ -27,11 +28,11 @@ export type Departures = ReturnType<typeof createDepartures>
 
 export function createDepartures(clock: Clock, graceSeconds: number, log: LogScope = silentLog) {
   const graceMs = graceSeconds * 1000
-  /** All are kept equally long, so the order of insertion is the order of expiry. */
+  /** All records are kept equally long, so insertion order is also expiry order. */
   const records = new Map<string, Departure & { readonly expiresAtMs: number }>()
   /**
-   * `superseded_total`: dropped because a new process came to the url; `forgotten_total`: because
-   * there were too many.
+   * `superseded_total` counts records dropped because a new process took over the URL.
+   * `forgotten_total` counts those dropped because there were too many.
    */
   const counters = { recorded_total: 0, expired_total: 0, superseded_total: 0, forgotten_total: 0 }
 
@@ -51,7 +52,7 @@ export function createDepartures(clock: Clock, graceSeconds: number, log: LogSco
   }
 
   return {
-    /** False when the grace period is 0, which disables recording. */
+    /** Records a departure. Returns false if the grace period is 0, which disables recording. */
     record(departure: Omit<Departure, 'departed_at'>): boolean {
       if (graceMs <= 0) return false
       prune()
@@ -70,8 +71,9 @@ export function createDepartures(clock: Clock, graceSeconds: number, log: LogSco
     },
 
     /**
-     * Asking about a different process drops the record. An unknown instance on either side counts
-     * as the same process.
+     * Returns true if the process is within its grace period. If `instanceId` names a different
+     * process, the record is dropped. An unknown instance id on either side counts as the same
+     * process.
      */
     isDeparted(nodeUrl: string, instanceId = ''): boolean {
       const record = records.get(nodeUrl)

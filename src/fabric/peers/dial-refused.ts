@@ -1,18 +1,18 @@
-/** A dialed connection that did not become a link, and why. */
+/** The reason why a dialed connection did not become a link. */
 import { MpregError } from '../../wire/index.ts'
 
 export type DialRefusal =
-  /** The peer answered with an error: it refuses the link. `detail` is its text. */
+  /** The peer refused the link by replying with an error. `detail` holds the error's text. */
   | 'refused_by_peer'
   /** The rules of this node do not allow the peer's cluster or node. */
   | 'refused_by_federation'
   /** The peer said goodbye and its grace period has not passed. */
   | 'departed'
-  /** The url leads back to this process. */
+  /** The URL leads back to this process. */
   | 'self'
   /** Another process uses this node's id. */
   | 'own_id_in_use'
-  /** It sent an invalid STATUS. */
+  /** The peer sent an invalid STATUS. */
   | 'invalid_status'
   /** The connection ended before the peer sent its status. */
   | 'closed'
@@ -26,7 +26,7 @@ export class DialRefused extends MpregError {
   readonly code = 'dial_refused'
   readonly reason: DialRefusal
   readonly detail: string
-  /** The name that was dialed, as the caller knew it. */
+  /** The node id or URL that the caller dialed. */
   readonly nodeId: string
 
   constructor(nodeId: string, reason: DialRefusal, detail: string) {
@@ -36,7 +36,7 @@ export class DialRefused extends MpregError {
     this.detail = detail
   }
 
-  /** Dialing again soon would fail too. */
+  /** True if dialing again soon would fail too. */
   get lasting(): boolean {
     return this.reason !== 'closed' && this.reason !== 'timeout'
   }

@@ -1,8 +1,9 @@
 /**
- * Dialed connections: this node sends its STATUS first; the connection becomes a link when the
- * peer's own STATUS has identified it. A refusal, which comes as an error answer and a close, is a
- * failed dial with its reason. No `server` frame is ever answered here: the other side would take
- * the answer for an unknown request.
+ * Handles the connections that this node dialed. This node sends its STATUS first, and the
+ * connection becomes a link once the peer's own STATUS has identified the peer. A refusal arrives
+ * as an error reply followed by a close, and is reported as a failed dial with that reason. This
+ * side never replies to a `server` frame, because the peer would mistake the reply for an unknown
+ * request.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { CloseInfo, Connection } from '../../transport/index.ts'
@@ -22,7 +23,7 @@ import { newStatusTrack, type OwnedLink, type PeerLink } from './links.ts'
 import { newLink, type PeerCore } from './peer-core.ts'
 import type { RefusalReason } from './ports.ts'
 
-/** Longest text of an error answer that is kept. */
+/** The maximum length of the text kept from a peer's error reply. */
 const COMPLAINT_MAX = 300
 
 const DIAL_REFUSALS: Readonly<Record<RefusalReason, DialRefusal>> = {
@@ -38,7 +39,7 @@ const DIAL_REFUSALS: Readonly<Record<RefusalReason, DialRefusal>> = {
   stopping: 'stopping',
 }
 
-/** A connection this node opened, until it is a link and after that. */
+/** A connection that this node opened, both before and after it becomes a link. */
 export class DialedConnection {
   readonly #core: PeerCore
   readonly #goodbyes: Goodbyes
@@ -47,7 +48,10 @@ export class DialedConnection {
   readonly #context: string
   readonly #status = newStatusTrack()
   #link: OwnedLink | undefined
-  /** Gossip may arrive before the status that it should follow: it waits for the status. */
+  /**
+   * Frames, such as gossip, that arrived before the peer's status. They are held until the status
+   * arrives.
+   */
   #early: { readonly frame: Frame; readonly text: string | undefined }[] = []
   #isSettled = false
   #cancelTimeout: Cancel = () => {}
@@ -55,9 +59,9 @@ export class DialedConnection {
   #reject: (error: DialRefused) => void = () => {}
 
   /**
-   * @param expectedNodeId the node that was dialed; a peer that identifies itself differently is
-   *   kept under its own name, and the other one becomes an alias
-   * @param context the purpose of the dial, for the log
+   * @param expectedNodeId The node that was dialed. If the peer identifies itself with another id,
+   *   it is stored under that id, and this one becomes an alias.
+   * @param context The purpose of the dial, for the log.
    */
   constructor(
     core: PeerCore,
@@ -74,9 +78,9 @@ export class DialedConnection {
   }
 
   /**
-   * Sends the STATUS; resolves when the peer's own has identified it.
-   * @returns the link; it replaces one that was dialed before under another name
-   * @throws DialRefused
+   * Sends this node's STATUS, and resolves once the peer's STATUS has identified the peer. Rejects
+   * with `DialRefused` if the connection does not become a link.
+   * @returns The link. It replaces any link that was dialed to the same node under another name.
    */
   open(): Promise<PeerLink> {
     this.#core.counters.dials++
@@ -142,7 +146,7 @@ export class DialedConnection {
     else if (this.#goodbyes.check(body, link) === undefined) this.#goodbyes.receive(body)
   }
 
-  /** Identifies the peer. */
+  /** Handles the first STATUS, which identifies the peer. */
   #receiveFirstStatus(body: StatusBody): void {
     const core = this.#core
     const connection = this.#connection
@@ -155,7 +159,7 @@ export class DialedConnection {
       return
     }
     if (nodeId !== this.#expectedNodeId) core.addAlias(this.#expectedNodeId, nodeId)
-    // The newest link wins, as on the other side: so both keep the same connection.
+    // The newest link wins, as it does on the peer's side, so both keep the same connection.
     if (core.links.get(nodeId)?.dialed?.isOpen) core.counters.dials_duplicate++
     this.#settle()
     core.counters.dials_linked++
@@ -186,8 +190,8 @@ export class DialedConnection {
   }
 
   /**
-   * The answer to a STATUS of this node: an error refuses the link, any other one measures the
-   * round trip.
+   * Handles the reply to a STATUS that this node sent. An error means that the link is refused. Any
+   * other reply provides a round-trip measurement.
    */
   #receiveAnswer(frame: Frame): void {
     const { env, links, traffic } = this.#core
@@ -236,7 +240,7 @@ export class DialedConnection {
     this.#reject(new DialRefused(nodeId, reason, detail))
   }
 
-  /** False: the dial has had its outcome already. */
+  /** Marks the dial as finished. Returns false if it already had an outcome. */
   #settle(): boolean {
     if (this.#isSettled) return false
     this.#isSettled = true

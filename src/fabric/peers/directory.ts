@@ -1,7 +1,7 @@
 /**
- * The directory: every known node, with the descriptor it announced. It follows the catalog's node
- * entries, except that a node with an open link stays when its descriptor expires. It contains the
- * own node too, so that a size of 1 means "alone".
+ * The peer directory lists every known node with the descriptor that it announced. It mirrors the
+ * catalog's node entries, except that a node with an open link stays listed when its descriptor
+ * expires. It also contains this node, so a size of 1 means that the node is alone.
  */
 import type { LogScope } from '../../base/index.ts'
 import { byClusterAndNode, type CatalogDelta, type NodeEntry } from '../../wire/index.ts'
@@ -11,7 +11,7 @@ import { DIRECTORY_NODES_MAX } from './constants.ts'
 export interface CatalogChange {
   readonly delta: Pick<CatalogDelta, 'nodes' | 'node_removals'>
   readonly source: { readonly kind: string }
-  /** Unix seconds the change is judged at. */
+  /** The time at which the change is evaluated, in Unix seconds. */
   readonly now: number
 }
 
@@ -27,7 +27,7 @@ export class Directory {
   /** Nodes that are kept only because a link to them is open. */
   readonly #lapsed = new Set<string>()
   readonly #listeners: ((nodeId: string) => void)[] = []
-  /** Descriptors left out because the directory is full. */
+  /** The number of descriptors refused because the directory was full. */
   #refused = 0
 
   constructor(deps: DirectoryDeps) {
@@ -54,7 +54,7 @@ export class Directory {
     return this.#nodes.values()
   }
 
-  /** All other nodes, by cluster and node id. */
+  /** Returns all other nodes, sorted by cluster and node id. */
   neighbours(): { readonly cluster_id: string; readonly node_id: string }[] {
     return [...this.#nodes.values()]
       .filter((entry) => entry.node_id !== this.#deps.nodeId)
@@ -68,8 +68,8 @@ export class Directory {
       if (source.kind === 'expiry' && this.#deps.isConnected(nodeId)) this.#lapsed.add(nodeId)
       else this.remove(nodeId)
     }
-    // Entries received by sync expire by the beats of their owner, not by any wall clock; the
-    // catalog has checked that already.
+    // Check expiry only for timestamped entries. Entries received through sync expire by their
+    // owner's heartbeats instead of a wall clock, and the catalog has already checked them.
     const isDated = source.kind === 'gossip' || source.kind === 'restore'
     for (const entry of delta.nodes) {
       const isExpired = isDated && now > entry.advertised_at + entry.ttl_seconds
@@ -110,12 +110,18 @@ export class Directory {
     return true
   }
 
-  /** Removes a node whose descriptor expired while its link was open; called when the link ends. */
+  /**
+   * Removes a node whose descriptor expired while its link was open. It is called when that link
+   * ends.
+   */
   dropLapsed(nodeId: string): boolean {
     return this.#lapsed.has(nodeId) && this.remove(nodeId)
   }
 
-  /** Called with the node id each time a node left the directory. */
+  /**
+   * Registers a listener that is called with the node id whenever a node is removed from the
+   * directory.
+   */
   onRemoved(listener: (nodeId: string) => void): void {
     this.#listeners.push(listener)
   }

@@ -1,11 +1,11 @@
 /**
- * Frames of the fabric that arrive on an accepted connection before its STATUS.
+ * Handles fabric frames that arrive on an accepted connection before the peer's STATUS.
  *
  * A node of the Python implementation opens a connection when it has something to send, and may
- * identify itself seconds later. Its frames are served at once if a link to the node they name is
- * open and the connection comes from the same address with the same credential: the sender named in
- * a frame proves nothing by itself. Otherwise they wait for the STATUS, except calls, which are
- * always answered.
+ * identify itself only seconds later. The sender named in a frame proves nothing by itself. Such
+ * frames are therefore served immediately only if a link to the named node is open, and the new
+ * connection has the same address and credential. Otherwise they wait for the STATUS. Calls are the
+ * exception: they always get a reply, if necessary a refusal.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { Connection } from '../../transport/index.ts'
@@ -28,20 +28,20 @@ export class EarlyFrames {
   readonly #core: PeerCore
   readonly #connection: Connection
   readonly #isAdmitted: (nodeId: string) => boolean
-  /** Until the STATUS, or a link to the node that the frames name. */
+  /** The frames held until the STATUS arrives or a link to their named sender is established. */
   #waiting: EarlyFrame[] = []
   #characters = 0
-  /** Set while a link is made to the node that the frames name. */
+  /** Set while a link to the frames' named sender is being established. */
   #cancelLinking: Cancel | undefined
 
-  /** @param isAdmitted whether the credential of the connection admits this node */
+  /** @param isAdmitted Returns true if the connection's credential admits the given node. */
   constructor(core: PeerCore, connection: Connection, isAdmitted: (nodeId: string) => boolean) {
     this.#core = core
     this.#connection = connection
     this.#isAdmitted = isAdmitted
   }
 
-  /** False: the frame was refused. */
+  /** Serves or holds a frame. Returns false if the frame was refused. */
   receive(frame: Frame, text: string | undefined): boolean {
     const early = { frame, text }
     const sender = senderOf(frame)
@@ -58,7 +58,7 @@ export class EarlyFrames {
     return false
   }
 
-  /** The connection has become a link: the waiting frames are served, in order. */
+  /** Serves the held frames in order, now that the connection has become a link. */
   identified(link: OwnedLink): void {
     this.#cancelLinking?.()
     this.#cancelLinking = undefined
@@ -71,7 +71,7 @@ export class EarlyFrames {
     this.#waiting = []
   }
 
-  /** The link to a node, if this connection evidently belongs to the same node. */
+  /** Returns the link to a node if this connection demonstrably comes from that same node. */
   #provenLink(nodeId: string): OwnedLink | undefined {
     const { admission, links } = this.#core
     const connection = this.#connection
@@ -106,7 +106,10 @@ export class EarlyFrames {
     for (const { frame, text } of served) if (!link.gone) this.#core.dispatch(link, frame, text)
   }
 
-  /** Makes a link to a node that this one knows already; true while that is under way. */
+  /**
+   * Starts linking to a node that this node already knows. Returns true if such an attempt is in
+   * progress.
+   */
   #linkTo(nodeId: string): boolean {
     if (this.#cancelLinking !== undefined) return true
     const { deps, env } = this.#core
@@ -125,14 +128,14 @@ export class EarlyFrames {
     return true
   }
 
-  /** Answers the waiting calls: no link was made. */
+  /** Refuses the held calls because no link could be established. */
   #refuseCalls(): void {
     const rest = this.#waiting.filter((early) => !this.#refuseCall(early))
     this.#characters = rest.reduce((sum, { text }) => sum + (text?.length ?? 0), 0)
     this.#waiting = rest
   }
 
-  /** False when it is no call. */
+  /** Replies to a call with a refusal. Returns false if the frame is not a call. */
   #refuseCall({ frame, text }: EarlyFrame): boolean {
     const answer = this.#core.deps.handlers.refusedCall?.(
       frame,
@@ -159,7 +162,10 @@ export class EarlyFrames {
   }
 }
 
-/** The sender named in a frame; undefined for frames whose senders always begin with a STATUS. */
+/**
+ * Returns the sender named in a frame. Returns undefined for the kinds of frames whose senders
+ * always begin with a STATUS.
+ */
 function senderOf({ payload, role }: Frame): string | undefined {
   const { headers, sender_id } = (payload ?? {}) as {
     readonly headers?: { readonly routing_path?: unknown } | null
@@ -183,8 +189,8 @@ function isSameHost(a: Connection, b: Connection): boolean {
 }
 
 /**
- * An IPv4 address may be written as an IPv6 one, and a machine reaches itself by any loopback
- * address.
+ * Normalises an address for comparison. An IPv4 address may be written in IPv6 form, and a host can
+ * reach itself through any loopback address.
  */
 function comparableAddress(address: string): string {
   const plain = address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address

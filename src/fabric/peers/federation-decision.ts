@@ -1,31 +1,34 @@
 /**
- * Which clusters and nodes this node connects to: one decision with its reason, made before a new
- * node becomes a peer and before a foreign node is dialed.
+ * Decides which clusters and nodes this node connects to. The same decision, with its reason, is
+ * made before a new node becomes a peer and before a foreign node is dialed.
  */
 import { coversName, coversNodeUrl } from '../../base/index.ts'
 
 export type FederationMode = 'strict_isolation' | 'explicit_bridging' | 'permissive_bridging'
 
-/** The operator's configuration; the federation settings have this structure. */
+/** The operator's federation configuration, in the structure of the federation settings. */
 export interface FederationPolicy {
   readonly federationMode: FederationMode
   /**
-   * Clusters admitted under `explicit_bridging` without a bridge of their own; `*` stands for any
+   * The clusters that `explicit_bridging` admits without a bridge of their own. A `*` matches any
    * characters.
    */
   readonly allowedForeignClusterIds: readonly string[]
   readonly explicitBridges: readonly FederationBridge[]
-  /** Log rejected connections at WARNING; default true. */
+  /** Whether rejected connections are logged at WARNING level. Defaults to true. */
   readonly logConnectionRejections?: boolean
-  /** Log accepted foreign connections at INFO; default true. */
+  /** Whether accepted foreign connections are logged at INFO level. Defaults to true. */
   readonly logCrossFederationAttempts?: boolean
-  /** Under `permissive_bridging`, log them at WARNING instead; default false. */
+  /**
+   * Whether foreign connections accepted under `permissive_bridging` are logged at WARNING level
+   * instead of INFO. Defaults to false.
+   */
   readonly logCrossFederationWarnings?: boolean
 }
 
 export interface FederationBridge {
   readonly remoteClusterId: string
-  /** Node ids admitted over the bridge; empty: every node of the cluster. */
+  /** The node ids admitted over the bridge. An empty list admits every node of the cluster. */
   readonly allowedRemoteNodes: readonly string[]
 }
 
@@ -54,14 +57,16 @@ export type FederationReason =
 export interface FederationDecision {
   readonly verdict: FederationVerdict
   readonly allowed: boolean
-  /** The rule that decided. */
+  /** The rule that determined the verdict. */
   readonly reason: FederationReason
-  /** The answer to a refused peer, word for word; empty when it is allowed. */
+  /** The exact text sent to a refused peer, or an empty string if the peer is allowed. */
   readonly message: string
 }
 
 /**
- * @param remoteNode node id of the peer; without one a bridge that lists nodes admits the cluster
+ * Decides whether a node of `localCluster` may link to `remoteCluster`.
+ * @param remoteNode The peer's node id. If it is omitted, a bridge admits its cluster even if the
+ *   bridge lists specific nodes.
  */
 export function decideFederation(
   policy: FederationPolicy,
@@ -95,7 +100,10 @@ export function decideFederation(
   }
 }
 
-/** @param message why not; empty: it is allowed */
+/**
+ * Builds a decision.
+ * @param message The refusal text. An empty string means that the link is allowed.
+ */
 function decision(
   verdict: FederationVerdict,
   reason: FederationReason,

@@ -1,8 +1,9 @@
 /**
- * How many nodes without a link are dialed for a goodbye, and how many at once.
- * @param known other nodes this node knows
- * @param active peers with an open link
- * @param unconnected known nodes without one
+ * Returns how many unlinked nodes are dialed to deliver a goodbye, and how many of those dials run
+ * concurrently.
+ * @param known The number of other nodes that this node knows.
+ * @param active The number of peers with an open link.
+ * @param unconnected The number of known nodes without a link.
  */
 export function goodbyeBudget(known: number, active: number, unconnected: number) {
   const root = Math.floor(Math.sqrt(known))

@@ -1,6 +1,7 @@
 /**
- * Goodbyes of peers, and those of this node. Linked peers get one over their links, some of the
- * known nodes without a link over a short connection of their own, and the others by gossip.
+ * Handles the goodbyes of peers and sends this node's own. Linked peers receive a goodbye over
+ * their links. Some of the known nodes without a link receive it over a short-lived connection, and
+ * the rest learn of it through gossip.
  */
 import { type LogScope, mapConcurrently } from '../../base/index.ts'
 import type { Connection, OutboundObject } from '../../transport/index.ts'
@@ -19,10 +20,10 @@ import { goodbyeBudget } from './goodbye-budget.ts'
 import type { OwnedLink } from './links.ts'
 import type { PeerCore } from './peer-core.ts'
 
-/** A peer said goodbye. */
+/** The event published when a peer has said goodbye. */
 export interface DepartureEvent {
   readonly departure: Omit<Departure, 'departed_at'>
-  /** The removed entries of the catalog; undefined when the node was unknown here. */
+  /** The removals from the catalog, or undefined if this node did not know the peer. */
   readonly delta: CatalogDelta | undefined
 }
 
@@ -46,19 +47,20 @@ export class Goodbyes {
   }
 
   /**
-   * Calls `listener` when a peer said goodbye, after its entries were removed and before its links
-   * are closed.
+   * Calls `listener` when a peer has said goodbye, after its entries have been removed and before
+   * its links are closed.
    */
   observe(listener: (event: DepartureEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  // Of peers
+  // Goodbyes from peers
 
   /**
-   * Why a goodbye is ignored; undefined when it is not. `from`: its link; undefined when it was the
-   * first frame of a connection.
+   * Returns the reason to ignore a goodbye, or undefined if it is valid.
+   * @param from The link on which it arrived, or undefined if it was the first frame of a
+   *   connection.
    */
   check(body: GoodbyeBody, from: OwnedLink | undefined): GoodbyeIgnored | undefined {
     this.received++
@@ -80,12 +82,15 @@ export class Goodbyes {
     if (from !== undefined && from.nodeId !== nodeId) return 'third_party'
     const known = this.#knownInstance(nodeId)
     if (known === '' || known === instanceId) return undefined
-    // An identified peer may leave its instance out, as older nodes do; on a new connection it is
-    // the only proof.
+    // An identified peer may omit its instance id, as older nodes do. On a new connection, the
+    // instance id is the only proof of the sender's identity.
     return from !== undefined && instanceId === '' ? undefined : 'foreign_instance'
   }
 
-  /** The process that must have sent a goodbye for this url; empty when unknown. */
+  /**
+   * Returns the instance id that a goodbye for this node must carry, or an empty string if it is
+   * unknown.
+   */
   #knownInstance(nodeId: string): string {
     const { deps, links, statuses } = this.#core
     return (
@@ -97,8 +102,8 @@ export class Goodbyes {
   }
 
   /**
-   * Processes a goodbye: records it, removes the node from directory and catalog, and ends its
-   * links.
+   * Processes a goodbye: records the departure, removes the node from the directory and the
+   * catalog, and closes its links.
    */
   receive(body: GoodbyeBody): void {
     const { deps, departures, directory, env, links, options } = this.#core
@@ -132,11 +137,11 @@ export class Goodbyes {
     this.#core.drop(nodeId, 'goodbye', `goodbye: ${reason}`, reason)
   }
 
-  // Of this node
+  // This node's own goodbye
 
   /**
-   * Says goodbye to all linked peers and, within the budget, to known nodes without a link.
-   * Resolves when all have been sent.
+   * Says goodbye to all linked peers and, within the dial budget, to known nodes without a link.
+   * Resolves when all goodbyes have been sent.
    */
   async send(reason: GoodbyeReason) {
     const { departures, deps, directory, env, links } = this.#core
@@ -156,10 +161,10 @@ export class Goodbyes {
     })
     const report = {
       linked: sent,
-      /** Known nodes without a link that were reached by a dial of their own. */
+      /** The number of unlinked nodes that were reached over a temporary connection. */
       dialed: reached,
       dial_failures: chosen.length - reached,
-      /** Known nodes that get the goodbye by gossip. */
+      /** The number of known nodes that are left to learn of the goodbye through gossip. */
       not_told: unlinked.length - chosen.length,
     }
     const { clusterId, nodeId: self } = deps.self
@@ -184,7 +189,7 @@ export class Goodbyes {
     )
   }
 
-  /** Sends one frame over a connection of its own, which is closed after the answer. */
+  /** Sends one frame over a temporary connection, which is closed after the reply. */
   async #sendByDialing(nodeId: string, frame: OutboundObject): Promise<boolean> {
     const { dials } = this.#core.deps
     let connection: Connection
@@ -211,7 +216,7 @@ export class Goodbyes {
           try {
             answered(parseFrame(text))
           } catch {
-            // Not the answer.
+            // A frame that cannot be parsed is not the reply, so ignore it.
           }
         },
         object: answered,

@@ -1,29 +1,28 @@
 /**
- * How busy and how fresh a peer is: the formulas for `list_peers`, for `cluster_map`, and for
- * hiding stale peers.
+ * Formulas for a peer's load and freshness. They are used by `list_peers` and `cluster_map`, and to
+ * hide stale peers.
  */
 import { float, type RawJson } from '../../wire/index.ts'
 import { STATUS_REFRESH_MS, STATUS_REST_REFRESH_MS } from './constants.ts'
 
 /**
- * Up to this many target peers every peer is expected to have a link, so that a missing one means
- * something.
+ * Up to this many expected peers, every peer should have a link, so a missing link is significant.
  */
 export const FULL_MESH_MAX = 20
 
-/** The expected number of peers. `directorySize` counts the own node, as it always has. */
+/** Returns the expected number of peers. `directorySize` includes this node. */
 export function targetHint(directorySize: number, configuredPeers: number): number {
   return Math.max(directorySize, configuredPeers, 1)
 }
 
-/** Age at which a disconnected peer is no longer listed, seconds. */
+/** Returns the age, in seconds, at which a disconnected peer is no longer listed. */
 export function disconnectedStaleSeconds(gossipIntervalSeconds: number, hint: number): number {
   return Math.max(1, gossipIntervalSeconds * Math.max(4, Math.sqrt(hint)))
 }
 
 /**
- * Age at which a peer without a link is no longer listed whatever its last status said, seconds.
- * Only up to {@link FULL_MESH_MAX} peers.
+ * Returns the age, in seconds, at which a peer without a link is no longer listed, regardless of
+ * its last status. It applies only up to {@link FULL_MESH_MAX} peers.
  */
 export function silentStaleSeconds(gossipIntervalSeconds: number, hint: number): number {
   return Math.max(
@@ -34,8 +33,9 @@ export function silentStaleSeconds(gossipIntervalSeconds: number, hint: number):
 }
 
 /**
- * Longest time from one status to the next, ms, towards a node with these extensions, which gets
- * one after each change too. Undefined: it gets one every round.
+ * Returns the longest interval, in milliseconds, between two statuses sent to a node with these
+ * extensions. Such a node is also sent a status after each change. Returns undefined if the node is
+ * sent one in every round.
  */
 export function statusRefreshMs(extensions: Iterable<string>): number | undefined {
   let refreshMs: number | undefined
@@ -47,8 +47,9 @@ export function statusRefreshMs(extensions: Iterable<string>): number | undefine
 }
 
 /**
- * Age at which a status says little about the load, seconds: two refreshes and a little.
- * @param extensions of its sender
+ * Returns the age, in seconds, after which a status no longer reflects its sender's load. It is
+ * slightly more than two refresh intervals.
+ * @param extensions The extensions of the status's sender.
  */
 export function loadStaleSeconds(
   gossipIntervalSeconds: number,
@@ -61,21 +62,24 @@ export function loadStaleSeconds(
   )
 }
 
-/** Lower is better: the number of clients, plus penalties for nodes that should not be chosen. */
+/**
+ * Returns a node's load score, where lower is better. It is the number of clients plus penalties
+ * for nodes that should not be chosen.
+ */
 export function loadScore(activeClients: number, status: string, stale: boolean): number {
   return activeClients + (status === 'ok' ? 0 : 1000) + (stale ? 500 : 0)
 }
 
 export interface LoadFacts {
   readonly status: string
-  /** Unix seconds, by the clock of its sender. */
+  /** The time of the status, in Unix seconds by the sender's clock. */
   readonly timestamp: number
   readonly active_clients: number
   readonly peer_count: number
   readonly metrics: Readonly<Record<string, unknown>>
 }
 
-/** The `load` member of a peer, as it is answered. */
+/** A peer's `load` field, as it appears in replies. */
 export interface LoadObject {
   readonly active_clients: number
   readonly peer_count: number

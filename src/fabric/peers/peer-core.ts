@@ -1,7 +1,7 @@
 /**
- * The common part of accepted and dialed links: adding them, processing the statuses of peers,
- * passing on their frames, and removing them again. Everything else of this room builds on this
- * state.
+ * The logic shared by accepted and dialed links: registering them, processing peers' statuses,
+ * dispatching their frames, and removing the links again. The rest of the `peers` module builds on
+ * this state.
  */
 import type { Env } from '../../base/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
@@ -50,14 +50,19 @@ export class PeerCore {
   readonly admission: Admission
   readonly events: ConnectionEvents
   readonly oncePerPeer: OncePer
-  /** As they are published. */
+  /** Counters, under the names by which they are published. */
   readonly counters = {
     statuses_received: 0,
     statuses_sent: 0,
-    /** STATUS of another node than the one that the link belongs to. */
+    /**
+     * The number of STATUS frames that named a different node than the one their link belongs to.
+     */
     rebinds_refused: 0,
     statuses_invalid: 0,
-    /** Gossip, fabric and consensus frames on connections without a known sender. */
+    /**
+     * The number of gossip, fabric and consensus frames refused because their connection had no
+     * known sender.
+     */
     fabric_frames_refused: 0,
     frames_dispatched: 0,
     frames_unknown_role: 0,
@@ -69,17 +74,17 @@ export class PeerCore {
     dials_refused: 0,
     early_frames_dropped: 0,
   }
-  /** Frames on dialed links, which each STATUS reports. */
+  /** Counts of the frames received on dialed links. Every STATUS reports them. */
   readonly traffic = {
     messages_processed: 0,
-    /** Acknowledgements, which are not awaited. */
+    /** The number of acknowledgements received, which no caller waits for. */
     rpc_responses_skipped: 0,
     server_messages: 0,
-    /** Gossip, calls, publications. */
+    /** The number of other frames, such as gossip, calls and publications. */
     other_messages: 0,
   }
   readonly #identity: StatusIdentity
-  /** Other names a node is dialed under -> its node id. */
+  /** Maps the alternative URLs under which nodes are dialed to their node ids. */
   readonly #aliases = new Map<string, string>()
 
   constructor(deps: PeersDeps, options: PeersOptions) {
@@ -117,7 +122,7 @@ export class PeerCore {
       this.#aliases.delete(this.#aliases.keys().next().value as string)
   }
 
-  /** The node id behind a url it was dialed under; the url itself while that is unknown. */
+  /** Returns the node id behind a dialed URL, or the URL itself while the id is unknown. */
   resolve(url: string): string {
     return this.#aliases.get(url) ?? url
   }
@@ -126,7 +131,7 @@ export class PeerCore {
     return this.#aliases.size
   }
 
-  /** Sends a frame. Never throws: returns false when the frame can not be sent. */
+  /** Sends a frame. Returns false if it cannot be sent, and never throws. */
   deliver(connection: Connection, frame: OutboundObject): boolean {
     try {
       return transmit(connection, frame)
@@ -168,9 +173,9 @@ export class PeerCore {
   }
 
   /**
-   * Adds a link to the peer that its first STATUS has identified, or replaces the one of its kind.
-   * The state of an old process is removed first.
-   * @returns whether it is the first link
+   * Adds a link whose peer has been identified by its first STATUS, replacing any link of the same
+   * kind. If the peer is a new process, the links to the old process are dropped first.
+   * @returns True if this is the peer's first link.
    */
   register(link: OwnedLink): boolean {
     const { nodeId, instanceId } = link
@@ -180,7 +185,10 @@ export class PeerCore {
     return this.links.add(link)
   }
 
-  /** Informs the observers of a first link. Comes last, since they send at once. */
+  /**
+   * Notifies the observers of a peer's first link. Call it last, because observers immediately send
+   * on the link.
+   */
   established({ nodeId, clusterId, instanceId, kind }: OwnedLink): void {
     this.events.publish({
       type: 'connection_established',
@@ -191,7 +199,10 @@ export class PeerCore {
     })
   }
 
-  /** Whether a later STATUS names another node than the one that the link belongs to. */
+  /**
+   * Returns true if a later STATUS names a different node, cluster or process than the one that the
+   * link belongs to.
+   */
   isRebind(link: OwnedLink, body: StatusBody): boolean {
     const instanceId = body.instance_id ?? ''
     const isOtherProcess =
@@ -220,7 +231,7 @@ export class PeerCore {
     }
   }
 
-  /** Passes a frame on to the handler of its role. False: the role is not served. */
+  /** Passes a frame to the handler of its role. Returns false if the role is not served. */
   dispatch(link: OwnedLink, frame: Frame, text: string | undefined): boolean {
     const handler = typeof frame.role === 'string' ? this.deps.handlers.get(frame.role) : undefined
     if (handler === undefined) {
@@ -240,7 +251,7 @@ export class PeerCore {
     return true
   }
 
-  /** The connection of a link ended by itself. */
+  /** Handles the end of a link's connection that this node did not close itself. */
   closed(link: OwnedLink, { code, error, reason }: CloseInfo): void {
     if (link.gone || !this.links.remove(link)) return
     const why = link.complaint || reason || (error === undefined ? '' : errorLine(error))
@@ -260,7 +271,7 @@ export class PeerCore {
     }
   }
 
-  /** The last link to a node was removed. */
+  /** Handles the removal of the last link to a node. */
   #lost(
     link: OwnedLink,
     why: LostWhy,
@@ -285,7 +296,7 @@ export class PeerCore {
   }
 }
 
-/** A new link that is in no table yet. */
+/** Creates a link that is not in the link table yet. */
 export function newLink(
   connection: Connection,
   identity: Pick<PeerLink, 'kind' | 'nodeId' | 'clusterId' | 'instanceId' | 'credential'>,

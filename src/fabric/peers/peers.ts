@@ -1,13 +1,13 @@
 /**
- * The other nodes from this node's view: which are linked, which came and went and why, and the
- * last status of each. Also sends frames to them.
+ * This node's view of the other nodes: which are linked, which connected or disconnected and why,
+ * and the last status of each. It also sends frames to them.
  *
  *     const peers = new Peers(deps, options)
- *     // an accepted connection brought a frame that only nodes send
+ *     // an accepted connection delivered a frame that only nodes send
  *     const inbound = peers.accepted(connection)
- *     // a connection this node opened
+ *     // a connection that this node opened
  *     const link = await peers.dialed(connection, nodeId, 'peer_reconcile')
- *     peers.broadcastStatus()                                  // each reconcile round
+ *     peers.broadcastStatus()  // once per reconcile round
  */
 import type { Connection } from '../../transport/index.ts'
 import type { GoodbyeReason } from '../../wire/index.ts'
@@ -31,7 +31,7 @@ import { PeerViews } from './views.ts'
 export class Peers {
   readonly #core: PeerCore
   readonly #goodbyes: Goodbyes
-  /** Time of the last round of statuses, monotonic. */
+  /** The monotonic time of the last round of statuses. */
   #roundAtMs: number
 
   readonly sender: PeerSender
@@ -63,17 +63,18 @@ export class Peers {
   }
 
   /**
-   * Call with the first frame of an accepted connection that only nodes send, and hand it all such
-   * frames from then on.
-   * @param isTenant whether the connection is a tenant's: then it is a client's
+   * Call this when an accepted connection first delivers a frame that only nodes send. Pass that
+   * frame and all later such frames to the returned object.
+   * @param isTenant True if the connection belongs to a tenant, in which case it is treated as a
+   *   client's.
    */
   accepted(connection: Connection, isTenant = false): AcceptedPeer {
     return new AcceptedPeer(this.#core, this.#goodbyes, connection, isTenant)
   }
 
   /**
-   * Takes over a connection this node opened; see {@link DialedConnection}.
-   * @throws DialRefused
+   * Takes over a connection that this node opened (see {@link DialedConnection}). Rejects with
+   * `DialRefused` if it does not become a link.
    */
   dialed(connection: Connection, expectedNodeId: string, context: string): Promise<PeerLink> {
     return new DialedConnection(
@@ -86,8 +87,8 @@ export class Peers {
   }
 
   /**
-   * Reports that a dial of the reconcile loop failed: where every peer should be linked, the node
-   * counts as disconnected at once.
+   * Reports that a dial of the reconcile loop failed. In a fabric small enough for every peer to be
+   * linked, the node is marked as disconnected immediately.
    */
   dialFailed(nodeId: string, context: string): void {
     const { deps, directory, links, statuses } = this.#core
@@ -104,8 +105,8 @@ export class Peers {
   }
 
   /**
-   * Call this every reconcile round: sends a STATUS to each peer that needs one.
-   * @returns how many were sent
+   * Sends a STATUS to each peer that needs one. Call it in every reconcile round.
+   * @returns The number of statuses sent.
    */
   broadcastStatus(): number {
     const { deps, departures, env, links } = this.#core
@@ -130,7 +131,7 @@ export class Peers {
     return sent
   }
 
-  /** Whether a STATUS is due on a link whose peer needs none every round. */
+  /** Returns true if a STATUS is due on a link whose peer does not need one in every round. */
   #isStatusDue(
     { status }: OwnedLink,
     signature: string,
@@ -139,7 +140,7 @@ export class Peers {
   ): boolean {
     const { clock } = this.#core.env
     const age = this.#roundAtMs - status.sentAtMs
-    // Sends the status now if the next round would be too late.
+    // Send the status now if the next round would be too late.
     if (age >= refreshMs || age + roundMs > refreshMs * 1.25) return true
     const hasClockStepped =
       Math.abs(clockOffsetOf(clock) - status.clockOffset) > STATUS_CLOCK_STEP_SECONDS
@@ -147,16 +148,16 @@ export class Peers {
   }
 
   /**
-   * Calls `listener` when a peer said goodbye, after its entries were removed and before its links
-   * are closed.
+   * Calls `listener` when a peer has said goodbye, after its entries have been removed and before
+   * its links are closed.
    */
   onDeparture(listener: (event: DepartureEvent) => void): () => void {
     return this.#goodbyes.observe(listener)
   }
 
   /**
-   * Says goodbye to all linked peers and, within the budget, to known nodes without a link.
-   * Resolves when all have been sent.
+   * Says goodbye to all linked peers and, within the dial budget, to known nodes without a link.
+   * Resolves when all goodbyes have been sent.
    */
   goodbye(reason: GoodbyeReason): ReturnType<Goodbyes['send']> {
     return this.#goodbyes.send(reason)
@@ -168,8 +169,8 @@ export class Peers {
   }
 
   /**
-   * Says goodbye to all nodes, closes all links, and admits nobody until {@link attach}. Resolves
-   * when all have been told.
+   * Says goodbye to the other nodes, closes all links, and admits no peer until {@link attach} is
+   * called. Resolves when all goodbyes have been sent.
    */
   async detach(): Promise<void> {
     const { admission, links } = this.#core
@@ -184,35 +185,38 @@ export class Peers {
     this.#core.admission.isDetached = false
   }
 
-  /** Closes all links; no new ones are made. */
+  /** Closes all links and refuses new ones. */
   stop(): void {
     this.#core.admission.stop()
     for (const nodeId of [...this.#core.links.connected()])
       this.#core.drop(nodeId, 'stopping', 'node is shutting down')
   }
 
-  // What this node knows of a peer
+  // Information about a peer
 
-  /** Whether a dialed, or only an accepted link is open. */
+  /** Returns which kinds of link to a node are open. */
   linkKinds(nodeId: string): { readonly dialed: boolean; readonly accepted: boolean } {
     const peer = this.#core.links.get(nodeId)
     return { dialed: peer?.dialed?.isOpen ?? false, accepted: peer?.accepted?.isOpen ?? false }
   }
 
-  /** What the node showed when this one accepted its link; undefined: this one dialed. */
+  /**
+   * Returns the identity that a node presented on its accepted link, or undefined if it has no
+   * accepted link.
+   */
   identityOf(nodeId: string): Connection['identity'] | undefined {
     return this.#core.links.get(nodeId)?.accepted?.connection.identity
   }
 
   /**
-   * The node id behind a url it was dialed under; this node's own id when the url led back here;
-   * else the url itself.
+   * Returns the node id behind a dialed URL, which is this node's own id if the URL led back here.
+   * Returns the URL itself while the id is unknown.
    */
   resolve(url: string): string {
     return this.#core.resolve(url)
   }
 
-  /** Whether this node may link to that cluster and node. */
+  /** Decides whether this node may link to the given cluster and node. */
   federationAllows(clusterId: string, nodeId?: string): FederationDecision {
     return this.#core.admission.federationAllows(clusterId, nodeId)
   }
@@ -222,8 +226,8 @@ export class Peers {
   }
 
   /**
-   * Its clock minus this node's, seconds, by its last status; undefined when the status had no
-   * time, or the node is not linked.
+   * Returns the peer's clock minus this node's clock in seconds, based on the peer's last status.
+   * Returns undefined if that status had no timestamp or the peer is not linked.
    */
   clockOffsetOf(nodeId: string): number | undefined {
     const status = this.statusOf(nodeId)
@@ -236,19 +240,19 @@ export class Peers {
   }
 
   /**
-   * Reports a measured round trip over the link to a node, ms. The side that accepted the link gets
-   * no answer to its status, by which it could measure.
+   * Reports a round-trip time, in milliseconds, that was measured over the link to a node. The side
+   * that accepted a link relies on this, because it gets no reply to its status that it could time.
    */
   noteRoundTrip(nodeId: string, ms: number): void {
     this.#core.links.noteRoundTrip(nodeId, ms)
   }
 
-  /** The links of each peer, for the operator. */
+  /** Returns the links of each peer, for display to the operator. */
   links(): LinkView[] {
     return this.#core.links.list()
   }
 
-  /** The latest refused peers, oldest first. */
+  /** Returns the most recent refusals, oldest first. */
   refusals(): readonly RefusalRecord[] {
     return this.#core.admission.refusals()
   }

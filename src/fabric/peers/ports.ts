@@ -1,4 +1,4 @@
-/** What the peers need of the rest of the node, their options, and why one is refused. */
+/** The dependencies and options of `Peers`, and the reasons for refusing a peer. */
 import type { Env } from '../../base/index.ts'
 import type { Diagnostics } from '../../telemetry/index.ts'
 import type { CloseInfo, Connection, OutboundObject } from '../../transport/index.ts'
@@ -19,29 +19,35 @@ export type RoleHandler = (
   link: PeerLink,
 ) => void
 
-/** The state of a node by failure detection; undefined: it does not watch that node. */
+/**
+ * A node's state according to the failure detector, or undefined if the detector does not track the
+ * node.
+ */
 export type Liveness = 'alive' | 'suspect' | 'failed' | 'left' | undefined
 
-/** Who handles what peers send. */
+/** The handlers for the frames that peers send. */
 export interface FrameHandlers {
-  /** The handler of each role except `server`; undefined: it is not served. */
+  /** Returns the handler for any role except `server`, or undefined if the role is not served. */
   get(role: string): RoleHandler | undefined
-  /** The answer to a call that is not served; undefined when the frame is no call. */
+  /** Returns the reply that refuses a call, or undefined if the frame is not a call. */
   refusedCall?(frame: Frame, text: string | undefined, reason: string): OutboundObject | undefined
 }
 
-/** The connections that this node opens. */
+/** The means by which this node opens connections. */
 export interface PeerDials {
-  /** A connection for one frame; rejects when there is none in time. */
+  /** Opens a connection for sending a single frame. Rejects if it cannot be opened in time. */
   temporary(url: string, timeoutMs: number): Promise<Connection>
-  /** The best url to dial a known node at; default: its id. */
+  /**
+   * Returns the best URL at which to dial a known node. If this method is absent, the node id is
+   * used.
+   */
   urlOf?(nodeId: string): string
   /**
-   * Makes a link to a node that is known already, whatever a frame claims; resolves when that has
-   * ended. Undefined: the node is not known.
+   * Links to a node that is already known independently of what any frame claims. The promise
+   * resolves when the attempt has ended. Returns undefined if the node is unknown.
    */
   linkKnown?(nodeId: string): Promise<unknown> | undefined
-  /** Called at the end of every connection this node opened. */
+  /** Called whenever a connection that this node opened has closed. */
   closed?(connection: Connection, info: CloseInfo): void
 }
 
@@ -63,7 +69,9 @@ export interface PeersOptions extends Partial<LinkTableOptions> {
   readonly gossipIntervalSeconds: number
   /** Called for every peer that was refused. */
   readonly onRefused?: (refusal: RefusalRecord) => void
-  /** 0: departures are not recorded. */
+  /**
+   * How long a departed process is refused after its goodbye. With 0, departures are not recorded.
+   */
   readonly goodbyeGraceSeconds: number
   readonly federation?: FederationPolicy
   /** Links with nodes of foreign clusters require TLS, whichever side dials. */
@@ -73,27 +81,33 @@ export interface PeersOptions extends Partial<LinkTableOptions> {
    * them over TLS.
    */
   readonly foreignCertificateRequired?: boolean
-  /** Connections accepted from nodes of one foreign cluster in a minute; default: any number. */
+  /**
+   * The maximum number of connections per minute accepted from the nodes of one foreign cluster. By
+   * default, there is no limit.
+   */
   readonly foreignConnectionsPerMinute?: number
-  /** Peers the operator configured, `connect` included. */
+  /** The number of peers that the operator configured, including the one in `connect`. */
   readonly configuredPeers?: number
-  /** Their URLs as the operator wrote them. */
+  /** The URLs of the configured peers, as the operator wrote them. */
   readonly configuredUrls?: readonly string[]
   /**
-   * Announced in STATUS; default: all extensions of this version. Empty: this node behaves like a
-   * reference node.
+   * The extensions announced in STATUS. Defaults to all extensions of this version. With an empty
+   * list, this node behaves like a node of the Python implementation.
    */
   readonly extensions?: readonly string[]
-  /** Accept as peers only connections that presented a named credential. */
+  /** If true, only connections that presented a named credential are accepted as peers. */
   readonly requirePeerIdentity?: boolean
   /**
-   * With `requirePeerIdentity`: each node has a credential of its own, good for one node id at a
-   * time. Default true.
+   * Applies only with `requirePeerIdentity`. If true, each node needs its own credential, which is
+   * valid for one node id at a time. Defaults to true.
    */
   readonly credentialPerNode?: boolean
 }
 
-/** Numbers of connections by the reason why they are not, or no longer, accepted as a peer's. */
+/**
+ * The initial counts of refused connections, with one key for each reason why a connection is not,
+ * or is no longer, accepted as a peer's.
+ */
 export const NO_REFUSALS = {
   departed: 0,
   federation: 0,
@@ -110,13 +124,13 @@ export type RefusalReason = keyof typeof NO_REFUSALS
 
 export interface Refusal {
   readonly reason: RefusalReason
-  /** The text of the answer to the peer. */
+  /** The text of the reply sent to the peer. */
   readonly message: string
 }
 
-/** A refusal as it is remembered. */
+/** A refusal as it is stored in the history. */
 export interface RefusalRecord extends Refusal {
-  /** Unix seconds. */
+  /** The time of the refusal, in Unix seconds. */
   readonly timestamp: number
   readonly remote: string
   readonly node_url: string

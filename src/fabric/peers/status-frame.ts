@@ -1,31 +1,39 @@
 /**
- * The STATUS that this node sends its peers: its identity, load and functions. One frame serves
- * every peer of a round.
+ * Builds the STATUS that this node sends to its peers, with its identity, load and functions. All
+ * peers in a round are sent the same frame.
  */
 import type { Clock, Env } from '../../base/index.ts'
 import { encodeServerFrame, float, OutboundFrame, type StatusBody } from '../../wire/index.ts'
 
-/** The data about this node. Each member is read again for every frame. */
+/** Accessors for this node's data. Each is called again for every frame. */
 export interface LocalNode {
-  /** In order of registration. */
+  /** Returns the functions in the order of their registration. */
   functions(): readonly AnnouncedFunction[]
   resources(): readonly string[]
-  /** As configured; empty: the node id. */
+  /** Returns the configured URLs. If the list is empty, the node id is advertised. */
   advertisedUrls(): readonly string[]
-  /** Accepted connections that are open. */
+  /** Returns the number of open accepted connections. */
   activeClients(): number
-  /** `ok`, or why it should get no new work; absent: `ok`. */
+  /**
+   * Returns `ok`, or the reason why this node should not be given new work. If the method is
+   * absent, the status is `ok`.
+   */
   status?(): string
-  /** URL of its HTTP service; null or absent: it has none. */
+  /**
+   * Returns the URL of this node's HTTP service. Null or an absent method means that it has none.
+   */
   monitoringUrl?(): string | null
-  /** Optional groups `cache_metrics`, `queue_metrics`, `route_metrics`, as plain numbers. */
+  /**
+   * Returns the optional metric groups `cache_metrics`, `queue_metrics` and `route_metrics`, with
+   * plain numbers as values.
+   */
   metrics?(): Readonly<Record<string, unknown>>
 }
 
 export interface NodeIdentity {
   readonly nodeId: string
   readonly clusterId: string
-  /** Of this process: fresh with every start. */
+  /** Identifies this process. A new id is generated at every start. */
   readonly instanceId: string
 }
 
@@ -39,9 +47,10 @@ export interface AnnouncedFunction {
 }
 
 /**
- * @param peerCount nodes in the directory, this one included
- * @param traffic frames read on links this node dialed, which is what the metrics of a STATUS have
- *   always counted
+ * Builds the body of a STATUS.
+ * @param peerCount The number of nodes in the directory, including this one.
+ * @param traffic The counts of frames received on links that this node dialed. By convention, the
+ *   metrics of a STATUS count only those.
  */
 export function statusBody(
   identity: StatusIdentity,
@@ -78,15 +87,16 @@ export function statusBody(
 }
 
 /**
- * The wall clock less the monotonic one, s: it stays the same until somebody sets the wall clock.
+ * Returns the wall clock minus the monotonic clock, in seconds. The value stays the same until the
+ * wall clock is set.
  */
 export function clockOffsetOf(clock: Clock): number {
   return clock.wall() - clock.monotonic() / 1000
 }
 
 /**
- * The parts of a status whose changes are sent at once, also to nodes that get none every round.
- * Functions spread with the catalog instead.
+ * Returns a digest of the status fields whose changes are sent promptly, even to nodes that are not
+ * sent a status in every round. Functions are omitted, because they spread through the catalog.
  */
 export function statusSignature(local: LocalNode): string {
   return JSON.stringify([
@@ -114,7 +124,7 @@ export function statusFrame(
   )
 }
 
-/** Members of the metrics that are floats on the wire even when they are integers. */
+/** The metrics that are encoded as floats on the wire, even when their value is an integer. */
 const FLOAT_METRICS: ReadonlySet<string> = new Set([
   'cache_latitude',
   'cache_longitude',

@@ -1,10 +1,11 @@
 /**
- * The last status of every peer, and the process behind each url.
+ * Stores the last status of every peer, and the process behind each URL.
  *
- * Ages are counted from reception by the monotonic clock; the time stamp a peer sent is only
- * displayed. When the last link to a peer ends, its status becomes a synthetic `disconnected` one
- * that keeps the last known functions and resources. Few statuses are kept of peers that are
- * neither linked nor in the directory, whatever names a stranger may invent.
+ * Ages are measured from the time of reception on the monotonic clock. The timestamp that a peer
+ * sent is used only for display. When the last link to a peer ends, its status is replaced by a
+ * synthetic `disconnected` status that keeps the last known functions and resources. Only a limited
+ * number of statuses is kept for peers that are neither linked nor in the directory, however many
+ * node ids a hostile peer invents.
  */
 import type { Clock } from '../../base/index.ts'
 import type { StatusBody } from '../../wire/index.ts'
@@ -14,9 +15,14 @@ export interface PeerStatus {
   readonly server_url: string
   readonly cluster_id: string
   readonly instance_id: string
-  /** `ok` or another word of the peer, or `disconnected`, which is set by this node. */
+  /**
+   * The status that the peer reported, such as `ok`. The value `disconnected` is set by this node.
+   */
   readonly status: string
-  /** Unix seconds: the peer's clock, or this node's when `disconnected`. */
+  /**
+   * The time of the status in Unix seconds, by the peer's clock. A `disconnected` status uses this
+   * node's clock.
+   */
   readonly timestamp: number
   readonly active_clients: number
   readonly peer_count: number
@@ -25,21 +31,30 @@ export interface PeerStatus {
   readonly advertised_urls: readonly string[]
   readonly metrics: Readonly<Record<string, unknown>>
   /**
-   * URL of the peer's HTTP service; null: it has not announced one. Kept when its links have ended,
-   * since such a node can still be asked.
+   * The URL of the peer's HTTP service, or null if it has not announced one. It is kept after the
+   * peer's links have ended, because the service may still be reachable.
    */
   readonly monitoring_url: string | null
-  /** The status had a time, so that the peer's clock can be compared. */
+  /**
+   * True if the status carried a timestamp, which allows the peer's clock to be compared with this
+   * node's.
+   */
   readonly hasTime: boolean
-  /** What the peer can do beyond the common protocol; empty: a reference node. */
+  /**
+   * The peer's extensions to the common protocol. The list is empty for a node of the Python
+   * implementation.
+   */
   readonly extensions: readonly string[]
-  /** Monotonic ms of the reception, or of the moment it was found disconnected. */
+  /**
+   * When the status was received or the peer was found to be disconnected, in monotonic
+   * milliseconds.
+   */
   readonly sinceMs: number
 }
 
 export interface StatusTableDeps {
   readonly clock: Clock
-  /** Linked, or in the directory. */
+  /** Returns true if the node is linked or in the directory. */
   isListed(nodeId: string): boolean
 }
 
@@ -49,10 +64,10 @@ export class StatusTable {
   readonly #clock: Clock
   readonly #isListed: (nodeId: string) => boolean
   readonly #statuses = new Map<string, PeerStatus>()
-  /** Peers whose status is dropped when others need the room. */
+  /** The unlisted peers, whose statuses are evicted when there are too many. */
   readonly #unlisted = new Set<string>()
   #restartsTotal = 0
-  /** Statuses dropped to keep the number of unlisted peers bounded. */
+  /** The number of statuses evicted to keep the number of unlisted peers bounded. */
   #forgottenTotal = 0
 
   constructor({ clock, isListed }: StatusTableDeps) {
@@ -74,17 +89,19 @@ export class StatusTable {
   }
 
   /**
-   * The peer's clock minus this node's, now, but for the time the status took to arrive; undefined
-   * when the status had no time.
+   * Returns the current difference between the peer's clock and this node's, ignoring the status's
+   * transit time. Returns undefined if the status had no timestamp.
    */
   clockOffsetSeconds({ sinceMs, hasTime, timestamp }: PeerStatus): number | undefined {
     if (!hasTime) return undefined
-    // The present time of its clock, computed with this node's monotonic clock: both wall clocks
-    // may have been set since.
+    // Extrapolate the peer's current time with this node's monotonic clock, because either wall
+    // clock may have been set since the status arrived.
     return timestamp + (this.#clock.monotonic() - sinceMs) / 1000 - this.#clock.wall()
   }
 
-  /** Stores a status; `restarted` when another process than before has the url. */
+  /**
+   * Stores a status. `restarted` is true if the URL now belongs to a different process than before.
+   */
   set(body: StatusBody): { readonly status: PeerStatus; readonly restarted: boolean } {
     const { server_url: nodeId } = body
     const known = this.#statuses.get(nodeId)?.instance_id ?? ''
@@ -137,7 +154,7 @@ export class StatusTable {
     this.release(nodeId)
   }
 
-  /** The peer is no longer listed: its status is dropped when others need the room. */
+  /** Makes a peer's status eligible for eviction if the peer is no longer listed. */
   release(nodeId: string): void {
     if (!this.#statuses.has(nodeId) || this.#isListed(nodeId)) return
     this.#unlisted.delete(nodeId)
@@ -145,7 +162,7 @@ export class StatusTable {
     for (const oldest of this.#unlisted) {
       if (this.#unlisted.size <= STATUSES_UNLISTED_MAX) break
       this.#unlisted.delete(oldest)
-      // Listed again meanwhile: keep it.
+      // Keep the status if the peer has been listed again in the meantime.
       if (this.#isListed(oldest)) continue
       this.#statuses.delete(oldest)
       this.#forgottenTotal++
@@ -165,7 +182,10 @@ export class StatusTable {
   }
 }
 
-/** A peer could send anything: only a URL of bounded length is kept. */
+/**
+ * Returns the status's monitoring URL if it is an HTTP URL of bounded length. A peer could send
+ * anything in this field.
+ */
 function monitoringUrl({ monitoring_url: url }: StatusBody): string | null {
   return url !== undefined && url.length <= ID_LENGTH_MAX && /^https?:\/\/[^\s/]/.test(url)
     ? url
@@ -186,7 +206,7 @@ const METRICS = [
   'route_metrics',
 ] as const
 
-/** The members that the protocol knows; others are not kept. */
+/** Returns the metrics that the protocol defines, and discards all others. */
 function knownMetrics(metrics: object | undefined): Readonly<Record<string, unknown>> {
   const given = (metrics ?? {}) as Readonly<Record<string, unknown>>
   return Object.fromEntries(

@@ -1,8 +1,9 @@
 /**
- * The clients' view of the other nodes: `list_peers`, `cluster_map`. If a known node is left out,
- * there is a typed reason.
+ * Builds the views of other nodes that clients request with `list_peers` and `cluster_map`. Every
+ * known node that is omitted has a typed reason.
  *
- * Floats are marked, so that they print as floats.
+ * Floating-point values are marked, so that they are encoded as floats even when they are whole
+ * numbers.
  */
 import {
   byClusterAndNode,
@@ -36,17 +37,17 @@ export type HiddenReason =
   | 'membership_failed'
   | 'membership_left'
   | 'other_cluster'
-  /** No link, and disconnected for too long. */
+  /** The node has no link and has been disconnected for too long. */
   | 'disconnected'
-  /** No link, and no status for too long. */
+  /** The node has no link and has sent no status for too long. */
   | 'silent'
 
-/** Why a known node is not listed. */
+/** Explains why a known node is not listed. */
 export interface HiddenPeer {
   readonly url: string
   readonly cluster_id: string
   readonly reason: HiddenReason
-  /** Age of its last status, and the age at which it is hidden. */
+  /** The age of the node's last status, and the age at which a node is hidden. */
   readonly age_seconds?: number
   readonly stale_after_seconds?: number
 }
@@ -155,12 +156,12 @@ export class PeerViews {
     }
   }
 
-  /** A node as `cluster_map` shows it; undefined when it is gone for good. */
+  /** Returns a node as `cluster_map` shows it, or undefined if the node has departed or failed. */
   mapped(entry: NodeEntry): MappedNode | undefined {
     return this.#isGone(entry.node_id) ? undefined : this.#map(entry)
   }
 
-  /** This node, as it announces itself. */
+  /** Returns the descriptor that this node announces. */
   ownNode(): NodeEntry {
     return this.#core.deps.local.descriptor()
   }
@@ -171,12 +172,14 @@ export class PeerViews {
     return targetHint(directory.size, options.configuredPeers ?? 0)
   }
 
-  /** URLs by which a node can be reached; none for one that is gone for good. */
+  /**
+   * Returns the URLs at which a node can be reached, or an empty list if it has departed or failed.
+   */
   urlsOf(nodeId: string): readonly string[] {
     return this.#isGone(nodeId) ? [] : this.#announcedUrls(nodeId)
   }
 
-  /** Load score of a peer, lower is better; undefined when nothing is known. */
+  /** Returns a peer's load score, where lower is better, or undefined if its load is unknown. */
   loadScoreOf(nodeId: string): number | undefined {
     if (nodeId === this.#self.nodeId) {
       const { active_clients, status } = this.#ownLoad()
@@ -213,7 +216,7 @@ export class PeerViews {
 
   // Which nodes are shown
 
-  /** Nodes that are listed, by id. */
+  /** Returns the nodes that are listed, sorted by id. */
   #listed(cluster: string | undefined): NodeEntry[] {
     const hint = this.targetHint()
     const peers: NodeEntry[] = []
@@ -224,7 +227,10 @@ export class PeerViews {
     return peers.sort((a, b) => compareCodePoints(a.node_id, b.node_id))
   }
 
-  /** Undefined: no node matches. Otherwise the only cluster asked for, if any. */
+  /**
+   * Returns the cluster that a request is restricted to, if any. Returns undefined instead of an
+   * object if no node can match the request.
+   */
   #clusterAsked(request: QueryFields): { readonly cluster: string | undefined } | undefined {
     const { clusterId } = this.#self
     const scope = queryScope(request.scope)
@@ -234,7 +240,7 @@ export class PeerViews {
     return cluster === undefined || cluster === clusterId ? { cluster: clusterId } : undefined
   }
 
-  /** Undefined: the node is listed. */
+  /** Returns the reason why a node is hidden, or undefined if it is listed. */
   #whyHidden(
     entry: NodeEntry,
     onlyCluster: string | undefined,
@@ -253,7 +259,7 @@ export class PeerViews {
     return nodeId !== this.#self.nodeId && this.#whyGone(nodeId) !== undefined
   }
 
-  /** Why this node regards another one as gone for good. */
+  /** Returns the reason why this node considers another node gone, or undefined if it does not. */
   #whyGone(nodeId: string): 'departed' | 'membership_failed' | 'membership_left' | undefined {
     const { departures, deps } = this.#core
     if (departures.isDeparted(nodeId)) return 'departed'
@@ -263,7 +269,8 @@ export class PeerViews {
   }
 
   /**
-   * A peer without a link and with an old status. A peer with a link is never hidden for its age.
+   * Returns the reason to hide a peer that has no link and an old status. A linked peer is never
+   * hidden because of its status's age.
    */
   #whyStale(
     { node_id: nodeId }: NodeEntry,
@@ -386,8 +393,8 @@ export class PeerViews {
   }
 
   /**
-   * The last status of a peer. That the own link to it ended does not count while other nodes find
-   * it alive.
+   * Returns a peer's last status. A `disconnected` status is ignored while the failure detector
+   * considers the peer alive, because it only means that this node's own link has ended.
    */
   #statusOf(nodeId: string): PeerStatus | undefined {
     const { deps, statuses } = this.#core

@@ -1,17 +1,17 @@
 /**
- * Headers of a fabric message on its way: the nodes and clusters it has passed, and the hops it may
- * take.
+ * Builds the headers of a fabric message in transit, which hold the nodes and clusters that it has
+ * passed and its hop budget.
  *
- * If a node is in the path, it has had the message and does not pass it on. The budget limits the
- * length of the path and is never decremented; the smaller of the message's and this node's limit
- * counts.
+ * A node that finds itself in the path has already had the message and does not forward it. The
+ * budget limits the length of the path and is never decremented. The smaller of the message's
+ * budget and this node's limit applies.
  */
 import { type FabricHeaders, RawJson } from '../../wire/index.ts'
 
 export interface HeaderPlace {
   readonly nodeId: string
   readonly clusterId: string
-  /** Most hops that this node allows a message. */
+  /** The maximum number of hops that this node allows a message. */
   readonly hopsMax: number
 }
 
@@ -19,7 +19,7 @@ export type HeaderRefusal = 'loop' | 'hop_budget'
 
 const NO_METADATA = new RawJson('{}')
 
-/** Headers of a message that starts here. */
+/** Returns the headers for a message that originates at this node. */
 export function originHeaders(
   { nodeId, clusterId, hopsMax }: HeaderPlace,
   correlationId: string,
@@ -37,7 +37,7 @@ export function originHeaders(
   }
 }
 
-/** Headers of a message that is passed on. */
+/** Returns the headers for forwarding a message, or the reason why it must not be forwarded. */
 export function nextHeaders(
   { nodeId, clusterId, hopsMax }: HeaderPlace,
   inbound: FabricHeaders,

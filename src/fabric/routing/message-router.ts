@@ -1,9 +1,11 @@
 /**
- * Messages of systems from node to node: over the link between two, or by way of others.
+ * Routes the messages of systems, such as queues and caches, between nodes, either over a direct
+ * link or through other nodes.
  *
- * Each node passes on what is for another one, whether it has the system or not. A message ends
- * where it was before, where it has no hops left, and where no way leads on. Each end is counted by
- * its reason and logged. Nothing is repeated: systems do that.
+ * Every node forwards messages that are addressed to another node, even if it does not run the
+ * system itself. A message is dropped if it returns to a node that it has already visited, runs out
+ * of hops, or has no route. Each drop is counted by reason and logged. The router never retries;
+ * that is up to the systems.
  */
 import { comparableNodeUrl, type Env, type LogScope } from '../../base/index.ts'
 import { logOncePer } from '../../telemetry/index.ts'
@@ -26,37 +28,40 @@ export interface MessageRouterDeps {
   readonly env: Pick<Env, 'clock' | 'log'>
   readonly place: HeaderPlace
   readonly links: Pick<PeerSender, 'has' | 'isConnected' | 'send'>
-  /** The id of a node that settings spell in another way. */
+  /** Returns the node id for a URL that the settings may spell differently. */
   resolve(url: string): string
-  /** Undefined: nothing is known of the node. */
+  /** Returns a node's cluster, or undefined if the node is unknown. */
   clusterOf(nodeId: string): string | undefined
-  /** Whether messages may go to a cluster. */
+  /** Returns true if messages may be sent to the cluster. */
   allowsCluster(clusterId: string): boolean
   /**
-   * The neighbour that leads to a node, or to any of a cluster, none of `visited`; undefined: there
-   * is none.
+   * Returns the neighbour that leads to a node, or to any node of a cluster, excluding those in
+   * `visited`. Returns undefined if there is none.
    */
   nextHop(target: string, visited: readonly string[], clusterId?: string): string | undefined
-  /** A message for a cluster had no hops left. */
+  /** Called when a message for a cluster is dropped because it ran out of hops. */
   outOfHops(clusterId: string, message: FabricMessage): void
 }
 
-/** A message as a system has it. */
+/** A message as a system hands it to the router. */
 export interface SystemMessage {
   readonly id: string
   readonly topic: string
   readonly type: SystemMessageType
   readonly payload: RawJson
-  /** Members of its metadata besides the node that it is for, each with a comma before it. */
+  /**
+   * Additional JSON members for the message's metadata, besides the target node. Each is preceded
+   * by a comma.
+   */
   readonly metadata?: string
 }
 
 export type SystemMessageType = Exclude<MessageType, 'rpc' | 'pubsub'>
 
 export interface Destination {
-  /** Undefined: any node of the cluster. */
+  /** The target node. If it is undefined, any node of the cluster may receive the message. */
   readonly node?: string | undefined
-  /** Undefined: that of the node. */
+  /** The target cluster. Defaults to the cluster of `node`. */
   readonly cluster?: string | undefined
 }
 
@@ -80,9 +85,12 @@ export class MessageRouter {
   readonly #log: LogScope
   readonly #clusterId: string
   readonly #nodeId: string
-  /** The node id in the form in which URLs are compared. */
+  /** This node's id, normalised for comparing URLs. */
   readonly #comparableId: string
-  /** As nearly all messages for this node have them: they need not be parsed. */
+  /**
+   * The metadata text of nearly all messages addressed to this node. Comparing against it avoids
+   * parsing their metadata.
+   */
   readonly #ownMetadata: string
   readonly #oncePerNode: ReturnType<typeof logOncePer>
 
@@ -98,10 +106,10 @@ export class MessageRouter {
   }
 
   /**
-   * Sends a message that sets out here.
-   * @param via the neighbour to try when there is no link to the node: an answer may go back the
-   *   way that its question came
-   * @returns the neighbour it went to; undefined: it did not leave
+   * Sends a message that originates at this node.
+   * @param via The neighbour to try if there is no direct link to the target. It lets a reply go
+   *   back the way that its request came.
+   * @returns The neighbour that the message was sent to, or undefined if it could not be sent.
    */
   send(message: SystemMessage, to: Destination, via?: string): string | undefined {
     const { id, metadata, payload, topic, type } = message
@@ -128,8 +136,9 @@ export class MessageRouter {
   }
 
   /**
-   * Whether a message that came in is for this node. If not, it is passed on.
-   * @param scan of the text it came as
+   * Returns true if an incoming message is for this node. Otherwise the message is forwarded or
+   * dropped.
+   * @param scan The scan of the text that the message arrived as.
    */
   receive(from: string, message: FabricMessage, scan: FabricScan | undefined): boolean {
     const { metadata, routing_path, target_cluster: cluster } = message.headers
@@ -147,8 +156,8 @@ export class MessageRouter {
   }
 
   /**
-   * What a message says. Undefined: it can not be used, which is counted, and logged once a minute
-   * for each sender.
+   * Decodes a message's payload. Returns undefined if it is malformed, which is counted and logged
+   * at most once a minute for each sender.
    */
   read<P>(message: FabricMessage, payloads: PayloadCodec<P>): P | undefined {
     const result = payloads.decode(message.payload, this.#deps.env.clock.wall())
@@ -164,8 +173,8 @@ export class MessageRouter {
   }
 
   /**
-   * Passes on a message that came in for this node or cluster, but that another node has to answer.
-   * False: it ends here.
+   * Forwards a message that was addressed to this node or cluster but has to be answered by another
+   * node. Returns false if the message was dropped instead.
    */
   passOn(
     from: string,
@@ -182,7 +191,7 @@ export class MessageRouter {
     )
   }
 
-  /** Counts and logs that nothing comes of a message that was for this node. */
+  /** Counts and logs a message that is dropped at this node. */
   drop(message: FabricMessage, end: MessageEnd, target: string | null = this.#nodeId): void {
     this.#count(message, end)
     if (!this.#log.debugOn) return
@@ -192,7 +201,7 @@ export class MessageRouter {
     )
   }
 
-  /** All types together. */
+  /** Returns the counts summed over all message types. */
   snapshot(): MessageCounts {
     const all = noMessages()
     for (const ofType of Object.values(this.#counts))
@@ -207,7 +216,10 @@ export class MessageRouter {
     )
   }
 
-  /** @param visited nodes that do not get it again */
+  /**
+   * Sends a message to its next hop. Returns that hop, or undefined if the message was dropped.
+   * @param visited The nodes that must not receive the message again.
+   */
   #transmit(
     message: FabricMessage,
     scan: FabricScan | undefined,
@@ -242,7 +254,8 @@ export class MessageRouter {
   ): string | undefined {
     const hop = this.#deps.nextHop(id ?? '', visited, home)
     if (hop === undefined || home !== this.#clusterId || isAddressedInPayload(message)) return hop
-    // A Python node would take it for its own: it skips the metadata.
+    // A Python node ignores the metadata that names the target, so it would treat the message as
+    // its own.
     return this.#links.has(hop, 'sync/1') ? hop : undefined
   }
 
@@ -281,10 +294,10 @@ function noMessages() {
     hop_budget: 0,
     cluster_not_allowed: 0,
     no_way: 0,
-    /** The link to the next node did not take it. */
+    /** The number of messages that the link to the next hop failed to send. */
     not_sent: 0,
     malformed: 0,
-    /** It was for this node, where the system is switched off. */
+    /** The number of messages addressed to this node for a system that is disabled here. */
     no_system: 0,
   }
 }

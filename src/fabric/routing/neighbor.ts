@@ -1,4 +1,7 @@
-/** Linked nodes of this and other clusters, and the cost of the links between clusters. */
+/**
+ * Types for the linked nodes of this and other clusters, and for the cost of links between
+ * clusters.
+ */
 import type { LinkStateNeighbor } from '../../wire/index.ts'
 
 export interface Neighbor {
@@ -6,7 +9,7 @@ export interface Neighbor {
   readonly clusterId: string
 }
 
-/** The properties of a link to a neighbouring cluster; the names are those on the wire. */
+/** The metrics of a link to a neighbouring cluster, with the field names used on the wire. */
 export type LinkMetrics = Omit<LinkStateNeighbor, 'cluster_id'>
 
 /** Assumed values for a link that was not measured. */

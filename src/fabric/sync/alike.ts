@@ -1,11 +1,11 @@
 /**
- * Functions that nodes have in common are not repeated in every record.
+ * Avoids repeating, in every record, the functions that nodes have in common.
  *
- * Most nodes of a fabric offer the same functions: those that every node has, and those of their
- * program. A node that asks for records names the state of the answering node's own record that it
- * has. The answer then refers to the functions of that record, the model, by their position, and
- * adds only what differs: the owner, the version and the time. A record of a few kilobytes instead
- * of twenty is printed, sent and read.
+ * Most nodes of a fabric offer the same functions: the built-in ones and those of their
+ * application. When a node requests records, it states which version of the responder's own record
+ * it holds. That record is called the model. The response then refers to the model's functions by
+ * position, and adds only what differs: the owner, the version and the timestamp. This shrinks a
+ * record that has to be encoded, sent and parsed from about twenty kilobytes to a few.
  */
 import type { FunctionEntry, SyncSentModel, SyncState } from '../../wire/index.ts'
 import type { Catalog } from '../catalog/catalog-api.ts'
@@ -19,7 +19,7 @@ export type Models = ReturnType<typeof createModels>
 export function createModels(catalog: Pick<Catalog, 'ownerStamp' | 'ownerState'>) {
   const made = new Map<string, Model>()
   return {
-    /** Of the record of a node in its present state here. */
+    /** Returns the model for the currently stored state of a node's record. */
     of(nodeId: string): Model | undefined {
       const stamp = catalog.ownerStamp(nodeId)
       if (stamp === undefined) return undefined
@@ -31,12 +31,17 @@ export function createModels(catalog: Pick<Catalog, 'ownerStamp' | 'ownerState'>
       made.set(nodeId, model)
       return model
     },
-    /** Call this now and then: those that are needed again are made again. */
+    /**
+     * Clears the cache of models. Call it periodically; models that are still needed are rebuilt.
+     */
     clear: () => made.clear(),
   }
 }
 
-/** @param record whole */
+/**
+ * Builds a model from a record.
+ * @param record A whole record, not an incremental update.
+ */
 function modelOf({ entries, epoch, node_id: nodeId, version }: OwnerUpdate) {
   const keyed: { readonly key: string; readonly entry: FunctionEntry }[] = []
   for (const { entry, kind } of entries)
@@ -51,14 +56,17 @@ function modelOf({ entries, epoch, node_id: nodeId, version }: OwnerUpdate) {
   return {
     nodeId,
     stamp: { epoch, version, functions: functions.length },
-    /** In the order of their keys, which is the same at both nodes. */
+    /** The record's functions, sorted by key so that both nodes agree on their positions. */
     functions,
-    /** Of the functions, by function id. */
+    /** The positions in `functions` for each function id. */
     positions,
   }
 }
 
-/** The record without the functions of the model, which `alike` lists instead. */
+/**
+ * Returns the record with the functions that it shares with the model replaced by references in
+ * `alike`.
+ */
 export function shortened(update: OwnerUpdate, model: Model): SyncState {
   const rest: OwnerChange[] = []
   const found: { readonly at: number; readonly version: number; readonly advertisedAt: number }[] =
@@ -84,7 +92,10 @@ export function shortened(update: OwnerUpdate, model: Model): SyncState {
   return { ...update, entries: rest, alike }
 }
 
-/** Of a function that differs from the model's by its owner and its time at most. */
+/**
+ * Returns the position of the model's function that equals `entry` except for its owner and
+ * timestamp, if there is one.
+ */
 function positionIn(
   { functions, positions }: Model,
   entry: FunctionEntry,
@@ -96,7 +107,7 @@ function positionIn(
     ?.find((at) => isAlike(functions[at] as FunctionEntry, entry))
 }
 
-/** What a record says of itself instead. */
+/** The fields that are not taken from the model, because the record supplies them itself. */
 const OF_OWNER: ReadonlySet<string> = new Set([
   'node_id',
   'cluster_id',
@@ -107,16 +118,16 @@ function isAlike(a: FunctionEntry, b: FunctionEntry): boolean {
   return isSame(a, b, OF_OWNER)
 }
 
-/** Functions that a record refers to. */
+/** Returns the number of model functions that a record refers to. */
 export function alikeCount({ alike = [] }: Pick<SyncState, 'alike'>): number {
   return alike.reduce((sum, { count }) => sum + count, 0)
 }
 
 /**
- * The record as its owner announced it; undefined when it refers to anything but the sender's
- * record as it is here.
+ * Expands a record's references to the model, restoring the record as its owner announced it.
+ * Returns undefined if the references do not match this node's copy of the sender's record.
  *
- * @param named the state that the message refers to
+ * @param named The state of the model that the message refers to.
  */
 export function restored(
   state: SyncState,

@@ -1,11 +1,12 @@
 /**
- * A synchronisation barrier with the linked nodes: they get everything that this node has
- * announced, and it gets everything that they have. A client that changed something here may use
- * any of them next, and one that changed something there may use this node.
+ * A synchronisation barrier with the linked nodes. After it, they have everything that this node
+ * has announced, and this node has everything that they have announced. A client that made a change
+ * on this node can then use any of them, and vice versa.
  *
- * Otherwise changes spread at their own pace. Here the own ones are sent to every linked node, and
- * each is asked for its record from before its latest change, so that there is something to answer.
- * Links keep the order of their frames: with the answer it is certain that both have arrived.
+ * Without a barrier, changes spread at their own pace. The barrier sends this node's changes to
+ * every linked node, and asks each one for its record starting from before its latest change, so
+ * that it always has something to reply with. Links preserve the order of frames, so the reply
+ * proves that the changes have arrived in both directions.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { SyncState } from '../../wire/index.ts'
@@ -15,13 +16,17 @@ export interface BarrierDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
   peers(): readonly string[]
   /**
-   * Sends the own news to a node and asks for its record.
-   * @returns the version after which the answer starts; undefined: not sent
+   * Sends this node's changes to a peer and requests the peer's record.
+   * @returns The version after which the reply will start, or undefined if the request could not be
+   *   sent.
    */
   ask(peer: string): number | undefined
 }
 
-/** Nodes that are asked, and the promise of their answers. */
+/**
+ * One run of the barrier: the peers that have yet to reply, and a promise that resolves when the
+ * run ends.
+ */
 interface Round {
   readonly waiting: Map<string, number>
   readonly done: Promise<void>
@@ -31,7 +36,10 @@ interface Round {
 export class Barrier {
   readonly #deps: BarrierDeps
   #current: Round | undefined
-  /** Requested while the current one was running, whose result may be older. */
+  /**
+   * The round for callers that arrived while `#current` was running, because its result may be too
+   * old for them.
+   */
   #next: Round | undefined
   #startedMs = Number.NEGATIVE_INFINITY
   #cancel: Cancel | undefined
@@ -41,8 +49,8 @@ export class Barrier {
   }
 
   /**
-   * Resolves when this node is level with those linked now, or some have not answered in time.
-   * Undefined: no node is linked.
+   * Returns a promise that resolves when this node is in sync with the currently linked nodes, or
+   * when the wait for their replies times out. Returns undefined if no node is linked.
    */
   wait(): Promise<void> | undefined {
     if (this.#deps.peers().length === 0) return undefined
@@ -57,19 +65,21 @@ export class Barrier {
     return round.done
   }
 
-  /** A record arrived from a node. */
+  /**
+   * Handles a record received from a peer, which may be the reply that the barrier is waiting for.
+   */
   answered(
     peer: string,
     { node_id, since, version, whole }: Pick<SyncState, 'node_id' | 'since' | 'version' | 'whole'>,
   ): void {
     if (node_id !== peer || this.#current === undefined) return
     const isWhole = whole === undefined || version >= whole
-    // A change that the peer sent by itself may cross this request: it starts later, from the state
-    // of this node.
+    // An update that the peer sent unprompted may cross the request. It is not mistaken for the
+    // reply, because it starts at a later version: the one that this node already holds.
     if (isWhole && since <= (this.#current.waiting.get(peer) ?? -1)) this.lost(peer)
   }
 
-  /** The peer need not be waited for any more. */
+  /** Stops waiting for a peer. */
   lost(peer: string): void {
     const waiting = this.#current?.waiting
     if (waiting?.delete(peer) === true && waiting.size === 0) this.#end()
@@ -108,7 +118,8 @@ export class Barrier {
       this.#next = undefined
       this.#start(round)
     }
-    // A client that keeps asking for an unknown function must not keep all nodes busy.
+    // Pause between rounds, so that a client that keeps calling an unknown function cannot keep all
+    // nodes busy.
     const pauseMs = this.#startedMs + BARRIER_PAUSE_MS - clock.monotonic()
     if (pauseMs <= 0) begin()
     else this.#cancel = timers.after(pauseMs, begin)

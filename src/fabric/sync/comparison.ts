@@ -1,8 +1,9 @@
 /**
- * Compares catalogs with one peer after another (anti-entropy): finds what rumors missed.
+ * Compares the catalog with one peer after another (anti-entropy), to find the changes that rumors
+ * missed.
  *
- * A digest shows whether two catalogs are equal. If they are not, hashes of buckets narrow the
- * difference down, and only the stamps of the differing buckets are sent.
+ * A digest shows whether two catalogs are equal. If they are not, per-bucket hashes narrow down the
+ * difference, and only the stamps in the differing buckets are sent.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { SyncMessageOf, SyncStamp } from '../../wire/index.ts'
@@ -20,9 +21,11 @@ export interface ComparisonDeps {
   readonly links: MeshLinks
   readonly catalog: Catalog
   readonly sender: SyncSender
-  /** Records whose owner was silent for this long are sent along with a digest. */
+  /**
+   * The stamps of records whose owner has been silent for this long are sent along with a digest.
+   */
   readonly overdueMs: number
-  /** Processes the stamps of a peer, and sends newer ones back. */
+  /** Processes a peer's stamps, and replies with the ones that are newer on this node. */
   receiveStamps(from: string, stamps: readonly SyncStamp[]): void
 }
 
@@ -30,10 +33,13 @@ export class Comparison {
   readonly #deps: ComparisonDeps
   readonly #log: LogScope
   readonly #digester = new Digester()
-  /** Digest of the present catalog and own record; undefined after a change. */
+  /**
+   * The cached digest of the catalog, including this node's own record. It is reset to undefined by
+   * every change.
+   */
   #digest: CatalogDigest | undefined
   #digestOwn: OwnerStamp | undefined
-  /** Peers that have not had their turn yet in this pass. */
+  /** The peers that have not had their turn yet in this pass. */
   #tour: string[] = []
   #isWaiting = false
   #hasChanged = true
@@ -45,8 +51,9 @@ export class Comparison {
   }
 
   /**
-   * Compares with the next peer in turn.
-   * @param canWait with the first peer that something else is sent to, unless there was a change
+   * Compares the catalog with the next peer in turn.
+   * @param canWait If true, the comparison may be deferred until some other frame is sent to a
+   *   peer, unless the catalog has changed.
    */
   next(canWait: boolean): void {
     const isDue = this.#isWaiting || this.#hasChanged || !canWait
@@ -55,7 +62,10 @@ export class Comparison {
     if (isDue) this.#compareWithNext()
   }
 
-  /** Something is about to be sent to this peer: a waiting comparison goes first. */
+  /**
+   * Called just before another frame is sent to a peer. If a deferred comparison is waiting and the
+   * peer has not had its turn, the digest is sent first.
+   */
   sendWaiting(peer: string): void {
     if (!this.#isWaiting) return
     if (this.#tour.length === 0) this.#beginTour()
@@ -67,8 +77,8 @@ export class Comparison {
   }
 
   /**
-   * Compares with a newly linked peer. One side is enough: if that can not do it, the other
-   * compares in its next turn.
+   * Starts a comparison with a newly linked peer. Only the node with the smaller id sends a digest.
+   * In case that fails, the other node puts the peer first in its own order.
    */
   meet(peer: string): void {
     if (this.#deps.nodeId < peer) this.#sendDigest(peer)
@@ -80,7 +90,7 @@ export class Comparison {
     this.#hasChanged = true
   }
 
-  /** Versioned records in the catalog. */
+  /** Returns the number of versioned records in the catalog. */
   recordsCount(): number {
     return this.#currentDigest().count
   }
@@ -101,7 +111,7 @@ export class Comparison {
     this.#tour = this.#deps.env.random.sample(peers, peers.length)
   }
 
-  // The steps of a comparison, in turn on both sides: digest, buckets, items.
+  // The steps of a comparison, which alternate between the two nodes: digest, buckets, items.
 
   #sendDigest(peer: string): boolean {
     const { hash, count } = this.#currentDigest()

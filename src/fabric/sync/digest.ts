@@ -1,10 +1,10 @@
 /**
- * Compares catalogs without sending them: one hash for all records, and one for each of 64 buckets
- * of records.
+ * Computes the hashes that let nodes compare catalogs without sending them: one hash of all
+ * records, and one for each of 64 buckets of records.
  *
- * The hash of a record covers its owner, epoch and version. Beats are left out, since one is always
- * on its way somewhere. The hashes of records are combined with exclusive or, so that their order
- * does not matter and equal catalogs always agree.
+ * The hash of a record covers its owner, epoch and version. Heartbeats are excluded, because one is
+ * always in transit somewhere. Record hashes are combined with XOR, so their order does not matter
+ * and equal catalogs always have equal hashes.
  */
 import { hash64, hex64 } from '../../base/index.ts'
 import type { OwnerStamp } from '../catalog/owner-record.ts'
@@ -13,26 +13,29 @@ export const BUCKETS = 64
 
 export type CatalogDigest = ReturnType<typeof digestOfSums>
 
-/** The part of a digest that comes from one record. */
+/** One record's contribution to a digest. */
 interface Share {
   epoch: number
   version: number
   high: number
   low: number
   readonly bucket: number
-  /** The last digest that contained it. */
+  /** The number of the last digest that included the record. */
   digest: number
 }
 
 /**
- * Repeated digests of one catalog: a record is hashed when it is new or has another version, not
- * for every digest.
+ * Computes successive digests of one catalog. A record is hashed only when it is new or its version
+ * has changed, not for every digest.
  */
 export class Digester {
   readonly #shares = new Map<string, Share>()
   #digests = 0
 
-  /** @param eachStamp visits all stamps */
+  /**
+   * Computes the current digest.
+   * @param eachStamp Calls its argument for every stamp in the catalog.
+   */
   digest(eachStamp: (visit: (stamp: OwnerStamp) => void) => void): CatalogDigest {
     const sums = new Uint32Array(BUCKETS * 2)
     const digest = ++this.#digests
@@ -51,7 +54,9 @@ export class Digester {
     return digestOfSums(sums, count)
   }
 
-  /** The same as the function of that name, but reuses the hashes of the last digest. */
+  /**
+   * Returns a node's bucket like the `bucketOf` function, but reuses the hashes of the last digest.
+   */
   bucketOf(nodeId: string): number {
     return this.#shares.get(nodeId)?.bucket ?? bucketOf(nodeId)
   }
@@ -60,7 +65,8 @@ export class Digester {
     const known = this.#shares.get(node_id)
     if (known?.epoch === epoch && known.version === version) return known
     const [high, low] = hash64(`${node_id}\n${epoch}\n${version}`)
-    // As signed numbers: V8 keeps an object for each larger one.
+    // Store the halves as signed 32-bit integers, because V8 allocates an object for each larger
+    // number.
     const share = {
       epoch,
       version,
@@ -83,10 +89,13 @@ function digestOfSums(sums: Uint32Array, count: number) {
   }
   let buckets: readonly string[] | undefined
   return {
-    /** 16 hex digits. */
+    /** The hash of all records, as 16 hex digits. */
     hash: hex64(high >>> 0, low >>> 0),
     count,
-    /** 16 hex digits for each bucket; computed on demand, since equal catalogs need none. */
+    /**
+     * The hash of each bucket, as 16 hex digits. The list is computed on demand, because equal
+     * catalogs do not need it.
+     */
     get buckets(): readonly string[] {
       buckets ??= Array.from({ length: BUCKETS }, (_, bucket) =>
         hex64(sums[bucket * 2] as number, sums[bucket * 2 + 1] as number),

@@ -1,30 +1,32 @@
 /**
- * Selects the receivers of news: a few peers, so that every node is reached in about log N steps,
- * whatever the links.
+ * Selects the receivers of a rumor. A few peers are enough to reach every node in about log N
+ * steps, regardless of how the nodes are linked.
  *
- * Each node passes news on once. With k targets each, a share of about e^-k of the nodes is missed;
- * they find out by comparing.
+ * Each node forwards a rumor once. With k targets per node, a fraction of about e^-k of the nodes
+ * is missed. Those nodes catch up through digest comparison.
  *
- * The choice is mutual: both ends of a link give it the same rank, and a node chooses the links
- * that rank highest. So news often comes from one of its own targets, which then need not get it.
- * The ranks change every few seconds, so that nobody is missed for long.
+ * The choice is symmetric: both ends of a link give it the same rank, and each node chooses its
+ * highest-ranked links. A rumor therefore often arrives from one of the node's own targets, which
+ * need not be sent it again. The ranks change every few seconds, so that no node is missed for
+ * long.
  */
 import { hash64, mixed32 } from '../../base/index.ts'
 
 /**
- * How long ranks stand, ms: less than from one beat of a node to its next, which then take other
- * ways.
+ * How long the ranks stay the same, in milliseconds. It is shorter than the interval between a
+ * node's heartbeats, so consecutive heartbeats take different paths.
  */
 const RANKS_STAND_MS = 10_000
 
-/** Number of targets of one piece of news in a fabric of `nodes` nodes. */
+/** Returns the number of targets of one rumor in a fabric of `nodes` nodes. */
 export function fanoutOf(nodes: number): number {
   return Math.max(3, Math.ceil(Math.log(Math.max(1, nodes))) + 1)
 }
 
 /**
- * The rank of the link between two nodes, the same at both unless their clocks differ.
- * @param wallSeconds Unix seconds
+ * Returns a function that ranks this node's link to a peer. Both ends compute the same rank unless
+ * their clocks differ.
+ * @param wallSeconds The current time in Unix seconds.
  */
 export function linkRanks(nodeId: string, wallSeconds: number): (peer: string) => number {
   const [own] = hash64(nodeId)
@@ -33,8 +35,9 @@ export function linkRanks(nodeId: string, wallSeconds: number): (peer: string) =
 }
 
 /**
- * `count` of the peers, the best last, then one of every cluster that is not among theirs: clusters
- * may be connected by few links, and the choice must not miss those.
+ * Returns the `count` highest-ranked peers with the best one last, followed by one peer from each
+ * cluster that they do not cover. Clusters may be connected by only a few links, and the choice
+ * must not miss those.
  */
 export function chooseTargets(
   peers: readonly string[],

@@ -1,10 +1,11 @@
 /**
- * What is not urgent is piggybacked on other frames: beats, and comparisons of catalogs that have
- * not changed.
+ * Piggybacks non-urgent messages on other frames. These are heartbeats, and the comparisons of
+ * catalogs that have not changed.
  *
- * A process that sleeps is woken for each frame, and that costs it more than to read another one.
- * Failure detection sends something to a neighbour about once a second, in random order, and gets
- * an answer. Beats that both ends add spread as fast as by themselves, and reach more nodes.
+ * An idle process is woken for each frame, and waking up costs more than reading one more frame.
+ * Failure detection sends a frame to a random neighbour about once a second and gets a reply.
+ * Heartbeats that both ends add to those exchanges spread as fast as if they were sent separately,
+ * and reach more nodes.
  */
 import type { Clock } from '../../base/index.ts'
 import type { MeshLinks } from '../peers/links.ts'
@@ -17,7 +18,7 @@ export interface PiggybackDeps {
   readonly links: MeshLinks
   readonly rumors: Rumors
   readonly comparison: Comparison
-  /** Number of peers that get a piece of news. */
+  /** Returns the number of peers that are sent each rumor. */
   fanout(): number
   sendBeats(peer: string, owners: readonly string[]): void
 }
@@ -34,13 +35,13 @@ export function createPiggyback({
 }: PiggybackDeps) {
   let lastMs = Number.NEGATIVE_INFINITY
   let areBeatsCarried = false
-  /** Whether peers are sent enough for something to wait for it. */
+  /** Returns true if other frames are sent often enough to be worth waiting for. */
   const isFrequent = (): boolean => clock.monotonic() - lastMs <= ROUND_MS_MAX
 
   return {
     /**
-     * Something is about to be sent to this peer. What waits for that goes first, so that the
-     * answer can take it into account.
+     * Called just before another frame is sent to a peer. The waiting messages are sent first, so
+     * that the peer's reply can take them into account.
      */
     sendWaiting(peer: string): void {
       if (!links.has(peer, 'sync/1')) return
@@ -51,9 +52,10 @@ export function createPiggyback({
       if (owners.length > 0) sendBeats(peer, owners)
     },
     isFrequent,
-    /** How long beats may wait now, ms. */
+    /** Returns how long heartbeats may currently wait, in milliseconds. */
     beatWaitMs(): number {
-      // Few links may lead to another cluster. Beats that wait for any five peers could miss them.
+      // Piggyback heartbeats only if all peers are in one cluster. Few links may lead to another
+      // cluster, and heartbeats that go to whichever five peers come next could miss those links.
       areBeatsCarried =
         new Set(links.connectedWith('sync/1').map((peer) => links.clusterOf(peer))).size === 1
       return areBeatsCarried && isFrequent() ? BEAT_WAIT_MS : 0

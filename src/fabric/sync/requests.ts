@@ -1,8 +1,8 @@
 /**
- * Requested records: at most one request per record, so that each change arrives about once,
- * however many peers announce it.
+ * Tracks requested records. There is at most one outstanding request per record, so that each
+ * change is transferred about once, however many peers announce it.
  *
- * If a peer does not answer in time, the next one that announced the same or a newer state is
+ * If a peer does not reply in time, the next peer that announced the same or a newer state is
  * asked.
  */
 import { type Clock, type DeadlineHandle, DeadlineQueue, type Env } from '../../base/index.ts'
@@ -12,7 +12,7 @@ import { ALTERNATIVES_MAX, REQUEST_TIMEOUT_MS, REQUESTS_MAX } from './constants.
 export interface Request {
   readonly nodeId: string
   readonly peer: string
-  /** The state that the peer announced. */
+  /** The epoch and version that the peer announced. */
   readonly epoch: number
   readonly version: number
 }
@@ -20,7 +20,10 @@ export interface Request {
 interface Open {
   request: Request
   handle: DeadlineHandle<string>
-  /** In the order of their announcements; the newest announcement of each. */
+  /**
+   * The other peers that have the record, each with its latest announcement, in the order of those
+   * announcements.
+   */
   readonly others: Map<string, Request>
 }
 
@@ -31,7 +34,7 @@ export class Requests {
   readonly #deadlines: DeadlineQueue<string>
   timeouts = 0
 
-  /** @param ask sends the request to its peer; false when that is not possible */
+  /** @param ask Sends a request to its peer. Returns false if the request could not be sent. */
   constructor({ clock, timers }: Env, ask: (request: Request) => boolean) {
     this.#clock = clock
     this.#ask = ask
@@ -50,8 +53,9 @@ export class Requests {
   }
 
   /**
-   * Notes that `peer` has the record as of `stamp`. True when it must be asked now, false when
-   * another one is being asked.
+   * Records that `peer` has the record in the state given by the stamp. Returns true if the caller
+   * must request it now, and false if another peer is already being asked or too many requests are
+   * outstanding.
    */
   add({ node_id: nodeId, epoch, version }: OwnerStamp, peer: string): boolean {
     const request = { nodeId, peer, epoch, version }
@@ -67,8 +71,8 @@ export class Requests {
   }
 
   /**
-   * A part of the record arrived: the request ends when the announced state is reached, otherwise
-   * its timeout starts anew.
+   * Handles the arrival of a part of a record. The request ends if the announced state has been
+   * reached, and otherwise its timeout restarts.
    */
   arrived(nodeId: string, peer: string, epoch: number, version: number): void {
     const known = this.#open.get(nodeId)
@@ -76,7 +80,7 @@ export class Requests {
     const { others, request } = known
     if (isReached(request, epoch, version)) {
       this.#end(nodeId)
-      // A newer state was announced meanwhile.
+      // If a newer state was announced in the meantime, request that next.
       for (const other of others.values())
         if (!isReached(other, epoch, version) && this.#tryNext(other, others)) return
     } else if (peer === request.peer) {
@@ -85,7 +89,7 @@ export class Requests {
     }
   }
 
-  /** The request ended without the requested state: the next peer is asked. */
+  /** Ends a request that did not deliver the requested state, and asks the next peer. */
   fail(nodeId: string): void {
     const others = this.#end(nodeId)?.others
     for (const request of others?.values() ?? []) {
@@ -94,7 +98,7 @@ export class Requests {
     }
   }
 
-  /** A peer is gone, and the requests to it are lost. */
+  /** Fails the requests to a peer whose link has ended, so that other peers are asked. */
   lost(peer: string): void {
     for (const [nodeId, { request, others }] of this.#open) {
       others.delete(peer)

@@ -1,13 +1,13 @@
 /**
- * News that waits to be sent: the records, and the peers that need not get it, since they sent it
- * or have it by now.
+ * A rumor is a record's new stamp that is waiting to be sent. `knownTo` holds the peers that need
+ * not be sent it, because they sent it or have received it since.
  */
 import type { Clock } from '../../base/index.ts'
 import { RUMORS_MAX } from './constants.ts'
 
 export interface Rumor {
   readonly knownTo: Set<string>
-  /** Only a beat: no content changed. */
+  /** True if only the heartbeat is new and the record's content is unchanged. */
   readonly isBeat: boolean
   readonly sinceMs: number
 }
@@ -26,15 +26,18 @@ export function createRumors(clock: Pick<Clock, 'monotonic'>) {
       return hasUrgent
     },
     /**
-     * @param peer has it already.
-     * @param isUrgent content changed, not only a beat
+     * Queues a rumor about a node's record.
+     * @param peer The peer that already has the new stamp, if any.
+     * @param isUrgent True if the content changed, not just the heartbeat.
      */
     note(nodeId: string, peer: string | undefined, isUrgent: boolean): void {
-      // Newer than the waiting news: peers that had that do not have this.
+      // This rumor is newer than any waiting one, so the peers that had the older one do not have
+      // this one.
       const knownTo = new Set(peer === undefined ? [] : [peer])
       const older = waiting.get(nodeId)
       if (older === undefined && waiting.size >= RUMORS_MAX) return
-      // In its old place: the first one has waited longest.
+      // An existing rumor keeps its position in the map, so the first entry has always waited
+      // longest.
       waiting.set(nodeId, {
         knownTo,
         isBeat: !isUrgent && older?.isBeat !== false,
@@ -42,16 +45,19 @@ export function createRumors(clock: Pick<Clock, 'monotonic'>) {
       })
       hasUrgent ||= isUrgent
     },
-    /** A peer has the news already; does nothing when the record is not waiting. */
+    /**
+     * Records that a peer already has a rumor. Does nothing if no rumor about the record is
+     * waiting.
+     */
     knownTo: (nodeId: string, peer: string) => void waiting.get(nodeId)?.knownTo.add(peer),
-    /** Whether any news has waited for this long, ms. */
+    /** Returns true if any rumor has waited for at least `ms` milliseconds. */
     hasWaited(ms: number): boolean {
       for (const { sinceMs } of waiting.values()) return clock.monotonic() - sinceMs >= ms
       return false
     },
     /**
-     * The records of waiting beats that a peer lacks, which it now gets. A beat that `enough` peers
-     * have waits no longer.
+     * Returns the owners of the waiting heartbeats that a peer lacks, and marks those as known to
+     * the peer. A heartbeat is removed from the queue once `enough` peers have it.
      */
     beatsFor(peer: string, enough: number): string[] {
       const lacking: string[] = []
@@ -65,7 +71,7 @@ export function createRumors(clock: Pick<Clock, 'monotonic'>) {
       }
       return lacking
     },
-    /** Removes and returns all waiting news, with the peers that have it. */
+    /** Removes and returns all waiting rumors, each with the peers that already have it. */
     take(): Map<string, Rumor> {
       const taken = waiting
       waiting = new Map()

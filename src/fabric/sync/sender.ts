@@ -1,4 +1,4 @@
-/** Sends the messages of the synchronisation, and counts them. */
+/** Sends sync messages and counts them. */
 import type { OutboundObject } from '../../transport/index.ts'
 import {
   reportBytes,
@@ -17,7 +17,7 @@ import { BUCKETS } from './digest.ts'
 import { withReport } from './stamps.ts'
 import { type StateFrame, stateFrames, syncFrame } from './state-frames.ts'
 
-/** Characters of a stamp besides its node id. */
+/** The estimated size of a stamp without its node id, in characters. */
 const STAMP_BYTES = 48
 
 export class SyncSender {
@@ -25,7 +25,8 @@ export class SyncSender {
   readonly #catalog: Catalog
   readonly sentByKind = zeroOfEachKind()
   /**
-   * `bytes_sent_estimate`: upper estimates, since frames that are not printed have no exact size.
+   * `bytes_sent_estimate` is an upper estimate, because frames that are never encoded have no exact
+   * size.
    */
   readonly counts = { bytes_sent_estimate: 0, entries_sent: 0, not_delivered: 0 }
 
@@ -34,18 +35,18 @@ export class SyncSender {
     this.#catalog = catalog
   }
 
-  /** False when the message did not leave. */
+  /** Sends a message. Returns false if it could not be sent. */
   send(peer: string, message: SyncMessage): boolean {
     return this.#transmit(peer, message.kind, syncFrame(message), estimatedBytes(message))
   }
 
-  /** The same message to several peers is printed once. */
+  /** Sends the same message to several peers, encoding it only once. */
   sendToAll(peers: readonly string[], message: SyncMessage): void {
     const frame = syncFrame(message)
     for (const peer of peers) this.#transmit(peer, message.kind, frame, estimatedBytes(message))
   }
 
-  /** Announces states of records, each with its age and what its owner reported last. */
+  /** Announces the stamps of records, each with its age and its owner's latest self-report. */
   sendOwnerStamps(peer: string, stamps: readonly OwnerStamp[]): void {
     if (stamps.length === 0) return
     this.sendStamps(
@@ -59,10 +60,13 @@ export class SyncSender {
       this.send(peer, { kind: 'have', items: items.slice(at, at + STAMPS_PER_MESSAGE_MAX) })
   }
 
-  /** @param model of the own record, if the peers have that */
+  /**
+   * Sends records to several peers.
+   * @param model The model of this node's own record, if the peers hold that record.
+   */
   sendRecords(peers: readonly string[], updates: readonly OwnerUpdate[], model?: Model): void {
     if (updates.length === 0) return
-    /** By the largest frame that a peer accepts. */
+    /** Peers with the same frame size limit share the same frames. */
     const framesFor = new Map<number, readonly StateFrame[]>()
     for (const peer of peers) {
       const bytesMax = this.#links.frameBytesMax(peer)

@@ -1,6 +1,6 @@
 /**
- * Stamps of records: their order, and their age, which is sent along because the clocks of nodes
- * differ.
+ * Helpers for the stamps of records. A stamp is sent with its age rather than a time, because the
+ * clocks of nodes differ.
  */
 import type { SyncStamp } from '../../wire/index.ts'
 import type { Catalog } from '../catalog/catalog-api.ts'
@@ -11,13 +11,16 @@ export function withAge(catalog: Catalog, stamp: OwnerStamp): SyncStamp {
   return { node_id, epoch, version, beat, age_ms: ageMsOf(catalog, stamp) }
 }
 
-/** With what the owner reported at its beat, for those who have not received that yet. */
+/**
+ * Returns a stamp with its age and the self-report of the owner's latest heartbeat, for peers that
+ * have not received that report yet.
+ */
 export function withReport(catalog: Catalog, stamp: OwnerStamp): SyncStamp {
   const report = catalog.beatReport(stamp.node_id)
   return report === undefined ? withAge(catalog, stamp) : { ...withAge(catalog, stamp), report }
 }
 
-/** Milliseconds since the beat of the record was first heard. */
+/** Returns the milliseconds since the record's latest heartbeat was first received. */
 export function ageMsOf(catalog: Catalog, { node_id }: OwnerStamp): number {
   return Math.round(catalog.beatAgeMs(node_id) ?? 0)
 }

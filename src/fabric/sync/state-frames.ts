@@ -1,4 +1,4 @@
-/** Records for a peer: cut and packed so that every frame stays below the peer's limit. */
+/** Splits and packs records into frames that each stay below a peer's size limit. */
 import {
   encodeSync,
   OutboundFrame,
@@ -20,13 +20,15 @@ import { ALIKE_BYTES, STATE_BYTES_MAX, STATE_HEAD_BYTES } from './constants.ts'
 
 export interface StateFrame {
   readonly frame: OutboundFrame<SyncFrame>
-  /** An upper estimate; the exact size is known only after printing. */
+  /** An upper estimate of the frame's size. The exact size is known only after encoding. */
   readonly bytes: number
 }
 
 /**
- * @param frameBytesMax limit of the peer
- * @param model of the own record, if the peer has that, or it is the first of these
+ * Packs records into frames.
+ * @param frameBytesMax The peer's frame size limit.
+ * @param model The model of this node's own record, if the peer holds that record or it is the
+ *   first of `updates`.
  */
 export function stateFrames(
   updates: readonly OwnerUpdate[],
@@ -36,7 +38,7 @@ export function stateFrames(
   const room = Math.max(1, Math.min(frameBytesMax, STATE_BYTES_MAX) - STATE_HEAD_BYTES)
   const frames: StateFrame[] = []
   let owners: SyncState[] = []
-  /** The same as they are printed. */
+  /** The same records as in `owners`, in the form in which they are encoded. */
   let written: SyncState[] = []
   let used = 0
   let alike = 0
@@ -54,7 +56,10 @@ export function stateFrames(
     alike = 0
   }
 
-  /** False: it is not shorter, or still too long for one piece. */
+  /**
+   * Adds a record in its shortened form. Returns false if it cannot be shortened, or is still too
+   * large for one frame.
+   */
   function addShortened(update: OwnerUpdate): boolean {
     if (model === undefined || update.node_id === model.nodeId) return false
     const short = shortened(update, model)
@@ -84,7 +89,10 @@ export function stateFrames(
   return frames
 }
 
-/** Nodes of one process get the records themselves, and so share the entries. */
+/**
+ * Builds a frame whose text has the shortened records. Nodes in the same process receive the full
+ * records as objects instead, and so share their entries.
+ */
 function shortFrame(
   owners: readonly SyncState[],
   written: readonly SyncState[],
@@ -109,7 +117,7 @@ function pieceBytes({ entries, removals, report }: SyncState): number {
   return bytes
 }
 
-/** Entries live long and are sent to many; their size is measured once. */
+/** Caches the encoded size of each entry, because entries are long-lived and sent to many peers. */
 const sizes = new WeakMap<object, number>()
 
 function changeBytes(change: OwnerChange | OwnerRemoval): number {

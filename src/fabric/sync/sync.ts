@@ -1,19 +1,19 @@
 /**
- * Sync: how nodes keep their catalogs equal by comparing and fetching records instead of flooding
+ * Sync keeps the catalogs of nodes equal by comparing and fetching records instead of flooding
  * updates.
  *
- * Every node owns one record; its stamp (epoch, version, beat) names its state. News of stamps
- * spread as rumors to a few peers at random, and a node that lacks what a stamp promises fetches it
- * once (lazy push: Karp et al., Randomized Rumor Spreading, FOCS 2000; Plumtree, SRDS 2007). What
- * chance misses is found by comparing digests with one peer after the other (anti-entropy: Demers
- * et al., PODC 1987). A change costs each node O(log N) messages and arrives about once; equal
- * catalogs cost a digest per interval.
+ * Every node owns one record, whose state is identified by a stamp (epoch, version, beat). New
+ * stamps spread as rumors to a few random peers, and a node that lacks the state named by a stamp
+ * fetches it once (lazy push: Karp et al., Randomized Rumor Spreading, FOCS 2000; Plumtree, SRDS
+ * 2007). Whatever the rumors miss is found by comparing digests with one peer after another
+ * (anti-entropy: Demers et al., PODC 1987). A change costs each node O(log N) messages and is
+ * transferred to it about once. Equal catalogs cost one digest per interval.
  *
  *     const sync = new Sync({ env, nodeId, links, catalog },
  *       { intervalSeconds: 5, leaseSeconds: 120 })
  *     sync.start()
- *     sync.onConnected(peer)                 // once the peer's STATUS was seen
- *     sync.receive(peer, message)            // whatever its link brings
+ *     sync.onConnected(peer)       // once the peer's STATUS has arrived
+ *     sync.receive(peer, message)  // for each message that arrives on its link
  */
 import type { Cancel, Env, LogScope } from '../../base/index.ts'
 import {
@@ -49,12 +49,15 @@ export interface SyncDeps {
   readonly env: Env
   readonly nodeId: string
   readonly links: MeshLinks
-  /** Linked nodes that get this node's own record and no other; absent: none. */
+  /**
+   * Returns the linked nodes that are sent only this node's own record. If it is absent, there are
+   * none.
+   */
   readonly uplinks?: () => readonly string[]
   readonly catalog: Catalog
-  /** A peer still has the record of a node that is gone here. */
+  /** Called when a peer still has the record of a node that this node considers gone. */
   readonly onUnwanted?: (peer: string, owner: string) => void
-  /** Adds the latest changes of this node to the own record, which is about to be sent. */
+  /** Commits this node's pending changes to its own record, just before the record is sent. */
   readonly commitOwn?: () => void
 }
 
@@ -62,11 +65,14 @@ export interface SyncOptions {
   /** Seconds between two comparisons with a peer. */
   readonly intervalSeconds: number
   /**
-   * Seconds a record lives after its owner's last sign of life; after half of that, other nodes are
-   * asked about it.
+   * How long a record lives after its owner's last heartbeat, in seconds. After half of that time,
+   * other nodes are asked about the record.
    */
   readonly leaseSeconds: number
-  /** Shortest time between two rounds of news, ms. Default {@link FLUSH_INTERVAL_MS}. */
+  /**
+   * The minimum time between two flushes of rumors, in milliseconds. Defaults to
+   * {@link FLUSH_INTERVAL_MS}.
+   */
   readonly flushIntervalMs?: number
 }
 
@@ -93,25 +99,30 @@ export class Sync {
 
   #cancelFlush: Cancel | undefined
   #flushedMs = Number.NEGATIVE_INFINITY
-  /** Number of peers that get a rumor; grows with the logarithm of the fabric. */
+  /**
+   * The number of peers that are sent each rumor. It grows with the logarithm of the fabric's size.
+   */
   #fanout = fanoutOf(1)
-  /** The latest state of the own record that was sent to others. */
+  /** The latest stamp of this node's own record that was sent to other nodes. */
   #sentOwn: OwnerStamp | undefined
   #epochSentMs = Number.NEGATIVE_INFINITY
-  /** The latest state of the own record that each linked node was sent in full. */
+  /**
+   * For each linked node, the latest stamp of this node's own record up to which it was sent every
+   * change.
+   */
   readonly #sentTo = new Map<string, OwnerStamp>()
 
   readonly #receivedByKind = zeroOfEachKind()
   readonly #counts = {
     entries_received: 0,
-    /** Received entries that were known already. */
+    /** The number of received entries that were already known. */
     entries_duplicate: 0,
     records_received: 0,
     rounds: 0,
     flushes: 0,
     /**
-     * Times this node raised its epoch because another node held a record of it that it did not
-     * write.
+     * The number of times that this node raised its epoch because another node held a record of it
+     * that this process did not write.
      */
     refutations: 0,
     gaps: 0,
@@ -175,7 +186,7 @@ export class Sync {
   start(): void {
     if (this.#phase === 'running') return
     this.#phase = 'running'
-    // From a random moment on, so that not all nodes of a fabric do it at the same time.
+    // Start at a random offset, so that the nodes of a fabric do not all act at the same moment.
     this.#repeat(this.#roundMs, () => this.#round())
     this.#repeat(this.#intervalMs, () => this.#comparison.next(this.#piggyback.isFrequent()))
     for (const peer of this.#peers()) this.#comparison.meet(peer)
@@ -215,35 +226,39 @@ export class Sync {
     this.#barrier.lost(peer)
   }
 
-  /** A message from a link; ignored after the stop. Never throws. */
+  /** Handles a message that arrived on a link. Does nothing after `stop`, and never throws. */
   receive(from: string, message: SyncMessage): void {
     if (this.#phase !== 'stopped') this.#intake.receive(from, message)
   }
 
-  /** The same for a frame that was not read yet; an invalid one is counted and skipped. */
+  /**
+   * Like `receive`, but for a frame that has not been decoded yet. An invalid frame is counted and
+   * skipped.
+   */
   receiveFrame(from: string, frame: { readonly payload?: unknown }, text: string): void {
     if (this.#phase !== 'stopped') this.#intake.receiveFrame(from, frame, text)
   }
 
   /**
-   * Resolves when the linked nodes have everything announced here, and this node has everything
-   * they have announced, or some do not answer. Undefined: there are none.
+   * Returns a promise that resolves when this node and the linked nodes have each other's
+   * announcements, or when the wait for their replies times out. Returns undefined if no node is
+   * linked or sync is not running.
    */
   barrier(): Promise<void> | undefined {
     return this.#phase === 'running' ? this.#barrier.wait() : undefined
   }
 
   /**
-   * Call this before anything else is sent to a peer: what waits for that goes first. See
-   * piggyback.ts.
+   * Call this before sending any other frame to a peer, so that the messages waiting to be
+   * piggybacked go first. See piggyback.ts.
    */
   sendWaiting(peer: string): void {
     if (this.#phase === 'running') this.#piggyback.sendWaiting(peer)
   }
 
   /**
-   * Sends these nodes the stamp of the own record: a sign of life, after which they ask for what
-   * they lack.
+   * Sends the stamp of this node's own record to the given peers as a heartbeat. They then request
+   * whatever they lack.
    */
   sendHeartbeat(peers: readonly string[]): void {
     const own = this.#catalog.ownerStamp(this.#nodeId)
@@ -259,16 +274,16 @@ export class Sync {
       ...this.#counts,
       ...this.#comparison.counts,
       ...this.#intake.counts,
-      /** Requested records that have not arrived yet. */
+      /** The number of requested records that have not arrived yet. */
       in_flight: this.#requests.size,
       request_timeouts: this.#requests.timeouts,
-      /** Records whose news waits to be sent. */
+      /** The number of records with a rumor waiting to be sent. */
       rumors_waiting: this.#rumors.size,
       fanout: this.#fanout,
     }
   }
 
-  // Rounds: rumors go out at once if they are urgent, otherwise with the next round.
+  // Rounds: urgent rumors are sent immediately, and all others with the next round.
 
   #round(): void {
     this.#counts.rounds++
@@ -293,8 +308,9 @@ export class Sync {
   }
 
   /**
-   * The own record's stamp while its content was not sent yet. A node that must raise its epoch
-   * again and again does not flood the fabric.
+   * Returns the stamp of this node's own record if its content has not been sent yet. A new epoch
+   * is sent at most once every `ROUND_MS_MAX`, so that a node that must raise its epoch repeatedly
+   * does not flood the fabric.
    */
   #unsentOwn(): OwnerStamp | undefined {
     const stamp = this.#catalog.ownerStamp(this.#nodeId)
@@ -305,7 +321,7 @@ export class Sync {
     return sinceMs >= ROUND_MS_MAX ? stamp : undefined
   }
 
-  /** Sends the own record, as far as it is new, and the rumors that wait. */
+  /** Sends the unsent changes of this node's own record, and the waiting rumors. */
   #flush(): void {
     const { env, links } = this.#deps
     this.#cancelFlush?.()
@@ -330,8 +346,8 @@ export class Sync {
   }
 
   /**
-   * No other node can have this node's own changes yet, so the content is sent at once instead of
-   * the stamp.
+   * Sends this node's own changes. No other node can have them yet, so the content is sent right
+   * away instead of just the stamp.
    */
   #sendOwn(stamp: OwnerStamp, targets: readonly string[]): void {
     const update = this.#catalog.ownerState(this.#nodeId, this.#sentOwn)
@@ -340,7 +356,10 @@ export class Sync {
     if (update !== undefined) this.#sender.sendRecords(targets, [update])
   }
 
-  /** @param isChoice there are more peers than targets */
+  /**
+   * Sends each target the rumors that it lacks.
+   * @param isChoice True if the targets were chosen from a larger number of peers.
+   */
   #sendRumors(
     rumors: ReadonlyMap<string, Rumor>,
     targets: readonly string[],
@@ -354,7 +373,8 @@ export class Sync {
     for (const [owner, { isBeat, knownTo }] of rumors) {
       const stamp = this.#catalog.ownerStamp(owner)
       if (stamp === undefined) continue
-      // The others of each cluster come last, and get it in any case.
+      // Only the first targets are skipped. The extra targets for other clusters come last and are
+      // never skipped.
       const spared = isBeat && isChoice ? SPARED_PER_COPY * (knownTo.size - 1) : 0
       const from = Math.min(this.#fanout, spared)
       items.push({ stamp: withReport(this.#catalog, stamp), knownTo, from })
@@ -431,8 +451,8 @@ export class Sync {
   }
 
   /**
-   * Requests what is missing here. A peer that compares its catalog also gets the newer stamps of
-   * this node.
+   * Handles a peer's stamps and requests the records that this node lacks. During a comparison, the
+   * peer is also sent the stamps that are newer on this node.
    */
   #receiveStamps(from: string, stamps: readonly SyncStamp[], isComparison: boolean): void {
     const wanted: SyncWish[] = []
@@ -458,7 +478,10 @@ export class Sync {
     return this.#catalog.heardBeat(node_id, epoch, beat, age_ms, report)
   }
 
-  /** The stamp is not news. Returns the one to answer with, if the sender lacks it. */
+  /**
+   * Handles a stamp that brings nothing new. Returns the stamp to reply with if the sender is
+   * behind.
+   */
   #answerTo(
     from: string,
     stamp: SyncStamp,
@@ -479,7 +502,7 @@ export class Sync {
     }
     const ours = this.#catalog.counterStamp(stamp)
     if (ours === undefined) return undefined
-    // A late rumor needs no answer; a stamp of an owner's earlier process does.
+    // A delayed rumor needs no reply, but a stamp from an owner's earlier process does.
     const isLacking =
       verdict === 'known' ? isNewer(ours, stamp) : isComparison || epoch < ours.epoch
     return isLacking ? ours : undefined
@@ -488,7 +511,8 @@ export class Sync {
   #receiveRecords(from: string, { model, owners }: SyncMessageOf<'state'>): void {
     const incomplete: SyncWish[] = []
     const unreadable: SyncWish[] = []
-    // However short it is, a message has no more entries than one that names them all.
+    // Ignore the model if the references would expand to more entries than a message may list in
+    // full.
     const named =
       owners.reduce((sum, state) => sum + alikeCount(state), 0) > SYNC_ITEMS_MAX ? undefined : model
     for (const sent of owners) {
@@ -498,12 +522,16 @@ export class Sync {
       else if (this.#applyRecord(from, state)) incomplete.push(this.#requestFor(owner, epoch))
     }
     this.#request(from, incomplete)
-    // The record of the sender has changed since this node asked: these must come in full.
+    // The sender's own record has changed since this node asked, so request these records again
+    // without a model.
     if (unreadable.length > 0) this.#sender.send(from, { kind: 'want', owners: unreadable })
     for (const state of owners) this.#barrier.answered(from, state)
   }
 
-  /** @returns whether changes before these are missing and must be requested */
+  /**
+   * Applies a received record.
+   * @returns True if earlier changes are missing and must be requested.
+   */
   #applyRecord(from: string, state: SyncState): boolean {
     const { node_id: owner, epoch, version } = state
     const held = this.#catalog.ownerStamp(owner)
@@ -527,7 +555,11 @@ export class Sync {
     return false
   }
 
-  /** @param held the state before `state` was applied, and `now` after it */
+  /**
+   * Queues a rumor if a received record changed the stored state.
+   * @param held The record's stamp before `state` was applied.
+   * @param now The record's stamp afterwards.
+   */
   #passOn(from: string, state: SyncState, held: OwnerStamp | undefined, now: OwnerStamp): void {
     const isUnfinished = state.whole !== undefined && state.version < state.whole
     if (held?.epoch !== now.epoch || held.version !== now.version) {
@@ -545,7 +577,7 @@ export class Sync {
         if (epoch < held.epoch || version <= held.version) this.#counts.entries_duplicate++
   }
 
-  // Requests for records, and answers to those of others
+  // Requesting records, and answering the requests of other nodes
 
   #request(peer: string, wanted: readonly SyncWish[]): void {
     for (let at = 0; at < wanted.length; at += STAMPS_PER_MESSAGE_MAX) {
@@ -555,7 +587,10 @@ export class Sync {
     }
   }
 
-  /** The answer may refer to the peer's own record, as far as that is here. */
+  /**
+   * Sends a request for records. It names the version of the peer's own record that this node
+   * holds, so that the reply can use that record as its model.
+   */
   #sendRequest(peer: string, owners: readonly SyncWish[]): boolean {
     const { epoch, version } = this.#catalog.ownerStamp(peer) ?? { epoch: 0, version: 0 }
     return this.#sender.send(peer, { kind: 'want', owners, model: { epoch, version } })
@@ -575,7 +610,8 @@ export class Sync {
       const known = since > 0 ? { epoch, version: since } : undefined
       const update = this.#catalog.ownerState(owner, known)
       if (update === undefined) continue
-      // The others may refer to the own record.
+      // This node's own record goes first, because the other records may refer to it as their
+      // model.
       if (owner === this.#nodeId) updates.unshift(update)
       else updates.push(update)
     }
@@ -590,8 +626,10 @@ export class Sync {
   }
 
   /**
-   * One side of a barrier.
-   * @returns the version after which the answer starts; undefined: not sent
+   * Performs this node's side of a barrier: sends its own changes to a peer and requests the peer's
+   * record.
+   * @returns The version after which the reply will start, or undefined if the request could not be
+   *   sent.
    */
   #sendAndRequest(peer: string): number | undefined {
     this.#deps.commitOwn?.()

@@ -1,9 +1,9 @@
 /**
- * Who changed what through this node, or on it: for the list of changes, the log, and in files
- * where the node keeps anything.
+ * The audit log: who changed what on this node or through it. Records go to the list of changes and
+ * to the node's log. If the node has persistent storage, they also go to files.
  *
- * An attempt is on disk before its answer. The log has the hash of each record too: whoever changes
- * the files can not change that.
+ * An attempt is written to disk before it is answered. The node's log also contains the hash of
+ * each record, which someone who tampers with the files cannot change.
  */
 
 import { join } from 'node:path'
@@ -27,34 +27,34 @@ import {
 } from '../../wire/index.ts'
 import { storageDirectory } from '../persistence/storage-directory.ts'
 
-/** One attempt, whether it succeeded or not. */
+/** An attempt to change something, whether it succeeded or not. */
 export interface Attempt {
-  /** Who made it. Default: this node. */
+  /** Who made the attempt. Default: this node. */
   readonly actor?: string
-  /** From where. Default: the node itself. */
+  /** The address that the attempt came from. Default: the node itself. */
   readonly address?: string
-  /** The node that passed it on; null: it was made here. */
+  /** The node that forwarded the attempt, or null if it was made on this node. */
   readonly through?: string | null
   readonly outcome: AuditOutcome
-  /** One sentence: what was done, or why it was not. */
+  /** One sentence that says what was done, or why it was not done. */
   readonly text: string
-  /** Default: none. */
+  /** The things that the attempt concerns. Default: none. */
   readonly subjects?: readonly Subject[]
-  /** Null: not known. Default: that of this node. */
+  /** The cluster that the attempt concerns, or null if unknown. Default: this node's cluster. */
   readonly clusterId?: string | null
-  /** The command that takes it back; null: there is nothing to take back. */
+  /** The command that undoes the change, or null if there is nothing to undo. */
   readonly undo?: string | null
-  /** The same as an action. */
+  /** The equivalent of `undo` as an action call. */
   readonly undoCall?: ActionCall | null
-  /** By the table of actions: `queue.purge`. */
+  /** The action's name in the action table, such as `queue.purge`. */
   readonly action?: string
-  /** Of the thing that the action was done to, as paths have it. */
+  /** The id of the thing that the action was applied to, as it appears in URL paths. */
   readonly target?: string
-  /** Id of the record of what it took back. */
+  /** The id of the record whose change this attempt undid. */
   readonly reverts?: string | undefined
-  /** That whoever did it gave. */
+  /** The reason that the actor gave. */
   readonly reason?: string | null
-  /** Of the record. Default: a new one. */
+  /** The id of the record. Default: a new id. */
   readonly id?: string
 }
 
@@ -71,7 +71,7 @@ export class Audit {
   readonly #log: LogScope
   readonly #latest = new BoundedQueue<AuditRecord>(LISTED_MAX)
   readonly #observers = new Set<(record: AuditRecord) => void>()
-  /** Null: the records end with the process. */
+  /** The directory of the audit files, or null if records are kept only in memory. */
   readonly #directory: string | null
   #files: RecordFiles | undefined
   #opening: Promise<RecordFiles> | undefined
@@ -95,7 +95,7 @@ export class Audit {
         : join(storageDirectory(settings), FOLDER)
   }
 
-  /** Resolves with its id when it is on disk. */
+  /** Records an attempt. Resolves with the record's id once the record is on disk. */
   async record(attempt: Attempt): Promise<string> {
     const record = this.#recordOf(attempt)
     this.#latest.push(record)
@@ -108,12 +108,12 @@ export class Audit {
     return id
   }
 
-  /** Those in memory, the latest first. */
+  /** Returns the records that are in memory, newest first. */
   latest(since: number, until: number): readonly AuditRecord[] {
     return [...this.#latest].filter(({ at }) => at >= since && at <= until).reverse()
   }
 
-  /** Those on disk as well, the latest first, `max` at most. */
+  /** Returns up to `max` records, newest first, including those that are only on disk. */
   async list(since: number, until: number, max: number): Promise<readonly AuditRecord[]> {
     if (this.#files === undefined) return this.latest(since, until).slice(0, max)
     const found: AuditRecord[] = []
@@ -128,17 +128,20 @@ export class Audit {
     return () => this.#observers.delete(observer)
   }
 
-  /** Where records are (null: they end with the process), and why the latest one is not there. */
+  /**
+   * Returns where records are stored (null if only in memory) and, if the latest write failed, the
+   * error.
+   */
   facts() {
     return { path: this.#directory, ...(this.#error !== undefined && { error: this.#error }) }
   }
 
-  /** Undefined: the records end with the process. */
+  /** Returns the audit files, or undefined if records are kept only in memory. */
   files(): RecordFiles | undefined {
     return this.#files
   }
 
-  /** @param keys where records of older versions may be */
+  /** @param keys The key-value store in which older versions may have left their records. */
   async open(keys: Promised<KeyValueStore> | undefined): Promise<void> {
     const known: AuditRecord[] = []
     try {
@@ -202,8 +205,8 @@ export class Audit {
   }
 
   /**
-   * Undefined: there are none to be. If they could not be opened, that is tried again.
-   * @throws Error with the cause (by way of the promise)
+   * Returns the audit files, or undefined if none are configured. If opening them failed earlier,
+   * this tries again. Rejects with the cause if they cannot be opened.
    */
   async #opened(): Promise<RecordFiles | undefined> {
     if (this.#directory === null || this.#files !== undefined) return this.#files
@@ -216,7 +219,9 @@ export class Audit {
     return this.#files
   }
 
-  /** Once a day, with what is recorded next. */
+  /**
+   * Removes expired records. This runs at most once a day, triggered by the next record written.
+   */
   async #forgetOld(now: number): Promise<void> {
     if (this.#files === undefined || now - this.#forgottenAt < DAY_SECONDS) return
     this.#forgottenAt = now
@@ -242,7 +247,7 @@ export class Audit {
     }
   }
 
-  /** Records of versions that kept them in the database. */
+  /** Migrates the records that older versions kept in the database to the audit files. */
   async #takeOver(keys: Promised<KeyValueStore>, { append }: RecordFiles): Promise<void> {
     for (const { key, value } of await intactEntries<Change>(
       keys,
@@ -259,7 +264,7 @@ export class Audit {
   }
 }
 
-/** Without what chains it to the others. */
+/** Strips the fields that link a record into the hash chain. */
 function auditRecordOf({
   after: _after,
   hash: _hash,

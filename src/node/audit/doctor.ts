@@ -1,11 +1,11 @@
-/** The doctor's rule for records of changes: a node that can not write them. */
+/** The doctor's rule for the audit log. It reports a node that cannot write its records. */
 import type { FactsOf } from '../../telemetry/index.ts'
 import { commands, doctorOf, type Examination, factsOf, rule } from '../../telemetry/index.ts'
 
 const { optional, orNull, record, text } = factsOf
 
 const facts = record({
-  /** Absent: from a node of an older version. */
+  /** Absent in the facts of nodes that run an older version. */
   audit: optional(record({ path: orNull(text), error: optional(text) })),
 })
 export type AuditNodeFacts = FactsOf<typeof facts>
@@ -26,7 +26,7 @@ export const auditDoctor = doctorOf(facts, [
     command: ({ path }) => commands.storageBeside(path),
     machine: ({ node }) => node,
     nodes: ({ node }) => [node],
-    // A full disk is one fault.
+    // A full disk should be reported as one fault, so this finding shares the storage effect.
     effects: ({ node }) => [`storage:${node}`],
   }),
 ])

@@ -1,7 +1,7 @@
 /**
- * The records of each hour as one block of the ledger: the root of a Merkle tree over their hashes,
- * signed by the node. So one record can be proved without showing the others, and records that are
- * changed together with all their hashes no longer match the ledger.
+ * Seals each hour's audit records as one ledger block: the root of a Merkle tree over their hashes,
+ * signed by the node. A single record can then be proved without revealing the others. Records that
+ * were tampered with no longer match the ledger, even if all their hashes were recomputed.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import {
@@ -24,19 +24,19 @@ export interface HourSealsDeps {
 export type HourSeals = ReturnType<typeof createHourSeals>
 
 const HOUR_SECONDS = 3_600
-/** Records of the last moment are on disk by then. */
+/** Delay after the full hour, so that the hour's last records are on disk before it is sealed. */
 const LATE_SECONDS = 5
 const NAMESPACE = 'audit.sealed'
 const KEY = 'until'
 
-/** Begins with what earlier runs have left unsealed. */
+/** Starts by sealing the records that earlier runs left unsealed. */
 export function createHourSeals({ env, files, keys, ledger }: HourSealsDeps) {
   const { clock, timers } = env
   const log = env.log.scope('fabric.monitoring')
   let cancel: Cancel | undefined
   let isStopped = false
 
-  /** The oldest first. */
+  /** Returns the records that are not sealed yet, oldest first. */
   async function unsealed(): Promise<readonly ChainedRecord[]> {
     const until = Number((await keys.get(NAMESPACE, KEY, 0)) ?? 0)
     const records: ChainedRecord[] = []
@@ -65,7 +65,7 @@ export function createHourSeals({ env, files, keys, ledger }: HourSealsDeps) {
     })
   }
 
-  /** A record was written. */
+  /** Called after a record was written. Schedules sealing for the end of the current hour. */
   function noted(): void {
     if (cancel !== undefined || isStopped) return
     const leftSeconds = HOUR_SECONDS - (clock.wall() % HOUR_SECONDS)
@@ -85,7 +85,10 @@ export function createHourSeals({ env, files, keys, ledger }: HourSealsDeps) {
   }
 }
 
-/** Each hour by itself: its records are removed together, and others can still be proved then. */
+/**
+ * Groups records by hour. Each hour is sealed separately because its records expire together, and
+ * the records of other hours must remain provable afterwards.
+ */
 function hoursOf(records: readonly ChainedRecord[]): ChainedRecord[][] {
   const hours: ChainedRecord[][] = []
   let hour: number | undefined

@@ -1,4 +1,4 @@
-/** Who changed what, as a system of a node. */
+/** The audit log as a system of a node. */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { Audit } from './audit.ts'
 import { auditDoctor } from './doctor.ts'

@@ -1,18 +1,20 @@
 /**
- * Which changes were taken back, and which can not be any more: by the records that came after
- * them.
+ * Works out from later audit records which changes were undone, and which can no longer be undone.
  */
 import type { AuditRecord } from '../../wire/index.ts'
 
-/** @param records the latest first */
+/** @param records Audit records, newest first. */
 export function withTakenBack(records: readonly AuditRecord[]): readonly AuditRecord[] {
   const reverting = new Map<string, AuditRecord>()
-  /** By action and thing: of several, the one that came first after the record in hand. */
+  /**
+   * Later records, keyed by action and target. If several have the same key, the map holds the
+   * earliest one after the current record.
+   */
   const later = new Map<string, AuditRecord>()
   return records.map((record) => {
     const { action, id, outcome, reverts, target, undo_call: undo } = record
     if (outcome !== 'done') return record
-    // Somebody may have sent the action that takes it back by itself.
+    // An operator may have run the opposite action directly instead of requesting an undo.
     const isWhole = undo && Object.keys(undo.input).length === 0
     const by =
       reverting.get(id) ??
@@ -26,15 +28,16 @@ export function withTakenBack(records: readonly AuditRecord[]): readonly AuditRe
 }
 
 /**
- * What was done to the same thing since, and would be undone with it; undefined: nothing.
- * @param after the records that came after it, the latest first
+ * Finds a later change to the same target that an undo of this record would also revert. Returns
+ * undefined if there is none.
+ * @param after The records that came after this one, newest first.
  */
 export function changedSince(
   { action, target, undo_call: undo }: AuditRecord,
   after: readonly AuditRecord[],
 ): AuditRecord | undefined {
-  // What takes back something of its own, such as the messages that were moved, leaves the rest
-  // alone.
+  // An undo that has a target of its own, such as the messages that were moved, does not affect
+  // other changes.
   if (!undo || undo.id !== target) return undefined
   const alike = [action, `${undo.subject}.${undo.action}`]
   const cancelled = cancelledIn(after)
@@ -48,14 +51,15 @@ export function changedSince(
 }
 
 /**
- * Ids of changes that were taken back, and of those that did it: together they changed nothing.
- * @param records the latest first
+ * Returns the ids of changes that were undone and of the records that undid them. Each such pair
+ * cancels out.
+ * @param records Audit records, newest first.
  */
 function cancelledIn(records: readonly AuditRecord[]): ReadonlySet<string> {
   const ids = new Set(records.map(({ id }) => id))
   const cancelled = new Set<string>()
   for (const { id, outcome, reverts } of records) {
-    // What took something back may have been taken back itself.
+    // An undo may itself have been undone.
     if (outcome !== 'done' || reverts === undefined || cancelled.has(id) || !ids.has(reverts))
       continue
     cancelled.add(id).add(reverts)

@@ -1,16 +1,17 @@
-/** What operators do to clients. The node to which a client is connected does it. */
+/** Operator actions on clients. An action runs on the node that the client is connected to. */
 import { type ActionSubject, actionsOn } from '../../systems/contract/index.ts'
 import type { ClientControl } from './client-control.ts'
 
 const action = actionsOn<ClientControl>('client')
 
-/** The id of a client ends with that of its node. */
+/** A client's id ends with the id of its node. */
 export const clientSubject: ActionSubject<ClientControl> = {
   announcedBy(_catalog, _cluster, name) {
     const at = name.indexOf('@')
     return at < 0 ? [] : [name.slice(at + 1)]
   },
-  // Also of one that has gone: this node knows that best.
+  // This node also answers for a client that has disconnected, because it knows best whether the
+  // client is still there.
   partOf: (_clients, name, nodeId) => (name.endsWith(`@${nodeId}`) ? nodeId : undefined),
 }
 

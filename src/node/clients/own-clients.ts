@@ -1,6 +1,6 @@
 /**
- * Clients that are connected to this node, and the messages that consumers have of its queues. All
- * of it is read when somebody asks.
+ * Lists the clients connected to this node, and the messages that consumers hold from this node's
+ * queues. Everything is computed on request.
  */
 import { type NodeQueues, type Queue, queueSystem } from '../../systems/queue/index.ts'
 import { dialingProgram } from '../../transport/index.ts'
@@ -14,24 +14,24 @@ import type { OpenSession } from '../sessions/session-records.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 export interface ClientsQuestion {
-  /** Only clients of this node; null: of any. */
+  /** Lists only the clients of the node with this id. Null matches every node. */
   readonly node: string | null
-  /** Only those with this in their address, program, credential or id. */
+  /** Lists only clients whose address, application name, credential or id contains this text. */
   readonly text: string
 }
 
 export interface OwnClientList {
-  /** Those that have messages come first. */
+  /** Clients that hold messages come first. */
   readonly rows: readonly ClientRow[]
-  /** Those that are left out included. */
+  /** The number of matching clients, including those left out of `rows`. */
   readonly connected: number
-  /** Messages of consumers that are connected to other nodes. */
+  /** Messages held by consumers that are connected to other nodes. */
   readonly away: readonly AwayMessages[]
 }
 
 export interface AwayMessages {
   readonly program: string
-  /** That passed on what the consumer asked for. */
+  /** The node that forwarded the consumer's requests. */
   readonly through: string
   readonly messages: ClientMessages
 }
@@ -45,16 +45,21 @@ interface Client {
 interface Held {
   readonly messages: ClientMessages
   readonly connectionId: string
-  /** To which it is connected; undefined: it has not asked for an hour. */
+  /**
+   * The node that the consumer is connected to. Undefined if the consumer has not polled for an
+   * hour.
+   */
   readonly through: string | undefined
 }
 
-/** Together with those of other nodes they have to fit into an answer. */
+/**
+ * The rows are limited because they must fit into one response together with those of other nodes.
+ */
 const ROWS_MAX = 500
 
 export class OwnClients {
   readonly #running: Pick<RunningFabric, 'host' | 'nodeId'>
-  /** Of this node. */
+  /** The name of this node. */
   readonly #name: string
 
   constructor(running: Pick<RunningFabric, 'host' | 'nodeId'>, name: string) {
@@ -79,7 +84,7 @@ export class OwnClients {
     return { rows, connected: found.length, away }
   }
 
-  /** Undefined: it has disconnected. */
+  /** Returns the client's session, or undefined if the client has disconnected. */
   session(clientId: string): OpenSession | undefined {
     return this.#sessions().find((session) => this.#idOf(session) === clientId)
   }
@@ -91,7 +96,10 @@ export class OwnClients {
     )
   }
 
-  /** Connections are numbered anew when a node starts: the time tells them apart. */
+  /**
+   * Connection numbers start over when a node restarts, so the id also includes the connection
+   * time.
+   */
   #idOf({ connectedAt, connection }: OpenSession): string {
     return `${connection.id}-${Math.floor(connectedAt).toString(36)}@${this.#running.nodeId}`
   }
@@ -134,7 +142,8 @@ export class OwnClients {
     for (const { connectionId, messages, through } of held) {
       const program = consumerProgram(messages.consumer)
       const isHere = through === undefined || through === this.#running.nodeId
-      // After a lost connection, a consumer that hangs has not asked over the new one.
+      // A consumer that hangs has not polled over its new connection after a reconnect, so it is
+      // matched by its application name.
       const again = isHere && program !== null ? byProgram.get(program) : undefined
       const client = clients.get(connectionId) ?? again
       if (client !== undefined) client.inHand.push(messages)
@@ -145,8 +154,8 @@ export class OwnClients {
   }
 
   /**
-   * Messages that consumers have of the queues of this node. Clients that did not name their
-   * program get it from their consumers.
+   * Lists the messages that consumers hold from this node's queues. A client that did not send its
+   * application name gets the name from its consumers' ids.
    */
   #held(clients: ReadonlyMap<string, Client>): Held[] {
     const { host, nodeId } = this.#running
@@ -182,7 +191,10 @@ interface HeldOfConsumer {
   readonly sinceMs: number | undefined
 }
 
-/** @param asked of a queue that nodes share, consumers of the others are theirs to list */
+/**
+ * @param asked The consumers that have polled this node. For a queue that several nodes share, each
+ *   node lists only those consumers.
+ */
 function heldIn(queue: Queue, asked: Asked): HeldOfConsumer[] {
   if (queue.shared === undefined)
     return [...queue.heldMessages()].map(([consumer, held]) => ({ consumer, ...held }))

@@ -1,19 +1,23 @@
 /**
- * Which functions ran while the event loop was blocked: a synchronous one ends together with the
- * stall that it caused.
+ * Identifies the functions that ran while the event loop was blocked. A synchronous function ends
+ * at the same time as the stall that it caused.
  */
 import type { Stall } from '../../telemetry/index.ts'
 import type { CallRow } from '../../wire/index.ts'
 
 /**
- * Share of a stall by which a call may begin or end apart from it: stalls are measured by a timer.
+ * How far a call's start or end may be from the stall's, as a fraction of the stall's duration.
+ * Stalls are measured by a timer, so their times are approximate.
  */
 const TOLERANCE = 0.2
 const TOLERANCE_MIN_SECONDS = 0.3
-/** Others that waited meanwhile end a moment later. */
+/**
+ * Limits the functions named, because calls that were only waiting during the stall also end just
+ * after it.
+ */
 const FUNCTIONS_MAX = 3
 
-/** @param calls slow ones, the latest first */
+/** @param calls Slow calls, newest first. */
 export function withFunctions(
   stall: Stall,
   calls: readonly Pick<CallRow, 'at' | 'duration_ms' | 'function'>[],

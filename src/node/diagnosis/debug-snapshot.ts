@@ -6,7 +6,7 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 export type DebugSnapshot = ReturnType<typeof debugSnapshot>
 
-/** @param name of the node */
+/** @param name The name of the node. */
 export function debugSnapshot({ fabric, host, nodeId }: RunningFabric, name: string) {
   const { announcer, catalog, dialing, gossip, peers } = fabric
   const owners = new Set<string>()
@@ -29,18 +29,18 @@ export function debugSnapshot({ fabric, host, nodeId }: RunningFabric, name: str
   const others = (ids: Iterable<string>): string[] => [...ids].filter((id) => id !== nodeId)
   const { connected_ratio, desired_connections } = dialing.snapshot()
   const { scheduler_stats: schedule, state_info: state } = gossip.statistics()
-  // One task renews functions and descriptor.
+  // A single task renews both the function entries and the node descriptor.
   const { running } = announcer.snapshot()
   return {
     node_id: nodeId,
     name,
     cluster_id: host.settings.clusterId,
-    /** Other nodes of which it knows functions. */
+    /** Other nodes for which this node knows at least one function. */
     discovered_function_catalog: others(owners),
-    /** Other nodes whose descriptor it has. */
+    /** Other nodes whose descriptor this node has. */
     discovered_node_catalog: others(described),
     discovered_peer_directory: others([...peers.directory.nodes()].map((entry) => entry.node_id)),
-    /** Nodes with an open link, whoever opened it. */
+    /** Nodes with an open link, whichever side opened it. */
     active_connections: peers.links().map((link) => link.node_url),
     /** Estimated number of other nodes. */
     target_hint: peers.views.targetHint(),
@@ -49,15 +49,15 @@ export function debugSnapshot({ fabric, host, nodeId }: RunningFabric, name: str
     dial_state: dialing.explain(),
     gossip: {
       pending_messages: state.pending_messages,
-      /** Each is different news: copies of one are merged when they arrive. */
+      /** Counts distinct updates, because duplicates are merged on arrival. */
       pending_catalog_updates: gossip.pendingCatalogUpdates,
       recent_messages: state.recent_messages,
       adaptive_interval: schedule.adaptive_interval,
       fanout: schedule.fanout,
     },
     /**
-     * The shortest lifetime of an entry, and the longest time since a sign of life of one, s; 0
-     * without entries.
+     * The shortest TTL of any function entry and the longest time since one was renewed, in
+     * seconds. Both are 0 if there are no entries.
      */
     function_entries: entries.count === 0 ? { count: 0, ttl_seconds: 0, age_seconds: 0 } : entries,
     departed_peers: peers.departures.list(),

@@ -1,4 +1,4 @@
-/** A node as a simulation compares it with others. */
+/** The state of a node that a simulation compares with that of other nodes. */
 
 import { type AnyEntry, keyText } from '../../fabric/index.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
@@ -6,8 +6,8 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 export type DebugView = ReturnType<typeof debugView>
 
 /**
- * A node's view of the fabric, as little as invariants need.
- * @param isWanted nodes whose entries are listed; default: all
+ * Returns a node's view of the fabric, reduced to what the invariants need.
+ * @param isWanted Selects the nodes whose entries are listed. Default: all nodes.
  */
 export function debugView(
   { fabric, host, nodeId }: RunningFabric,
@@ -27,11 +27,11 @@ export function debugView(
   for (const keys of owners.values()) keys.sort()
   return {
     node_id: nodeId,
-    /** Node ids `list_peers` shows, in order. */
+    /** The node ids that `list_peers` shows, sorted. */
     peers: peers.views.listedIds(),
-    /** Live catalog entries by owner: their keys, in order. */
+    /** The sorted keys of the live catalog entries, grouped by owner. */
     catalog: owners as ReadonlyMap<string, readonly string[]>,
-    /** Own functions as `name@version`, built-in ones included. */
+    /** This node's functions as `name@version`, including built-in ones. */
     functions: host.registry.list().map((fn) => `${fn.name}@${fn.versionText}`),
     requests_in_flight: host.executor.snapshot().requests_in_flight,
   }

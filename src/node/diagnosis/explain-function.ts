@@ -1,7 +1,8 @@
 /**
- * Where a command would run and why: what placement decides, with every node that has the function
- * and what speaks against it. Added is what placement leaves to the sending: whether there is a way
- * to the chosen node's cluster, and whether that node refused such calls lately.
+ * Explains where a command would run and why. The explanation shows the placement decision, every
+ * node that has the function, and the reasons against each. It adds two things that placement
+ * leaves until the call is sent: whether there is a route to the chosen node's cluster, and whether
+ * that node recently refused such calls.
  */
 
 import { parseConstraint } from '../../base/index.ts'
@@ -25,7 +26,7 @@ import { HOW_REMOVED, refusalsAtCatalog, wantedBy } from '../placement/recorded-
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { unfitCandidate } from './unfit-candidate.ts'
 
-/** What a command may ask of a function besides its name. */
+/** The requirements that a command can place on a function besides its name. */
 export interface FunctionQuestion {
   readonly version_constraint?: string | null | undefined
   readonly resources?: readonly string[] | undefined
@@ -91,8 +92,8 @@ export function explainFunction(
 }
 
 /**
- * What came of calls of the function on its node of late, if they were refused. Its rules may be
- * others by now: only a call can show that.
+ * Returns the most recent refusal of a call to this function on its node, if there was one
+ * recently. The node's rules may have changed since, which only a new call can reveal.
  */
 function lastRefusal(
   { host }: RunningFabric,
@@ -115,7 +116,7 @@ function refusalReason(
   }
 }
 
-/** @returns what is wrong with it, if something is */
+/** @returns The selector, or an error message if the question is invalid. */
 function selectorOf(fun: string, question: FunctionQuestion): Selector | string {
   const constraintText = question.version_constraint || null
   try {
@@ -133,8 +134,8 @@ function selectorOf(fun: string, question: FunctionQuestion): Selector | string 
 }
 
 /**
- * What placement holds against an endpoint. An operator looks at the node's resources and wonders:
- * those of the function count.
+ * Lists the reasons why placement rejects an endpoint. Only the function's resources count, not the
+ * node's. That surprises operators, so it gets a reason of its own.
  */
 function faultsOf(
   { fabric }: RunningFabric,
@@ -161,7 +162,7 @@ function wayProblem({ fabric, host }: RunningFabric, cluster: string): Explained
   }
 }
 
-/** @param why it was chosen; undefined: it was not */
+/** @param why The reason why this endpoint was chosen, or undefined if it was not. */
 function candidateOf(
   running: RunningFabric,
   selector: Selector,
@@ -208,7 +209,10 @@ const KEPT_OUT_BY: Readonly<Record<string, string>> = {
   namespace_denied: 'namespace policy',
 }
 
-/** No node in the catalog has it: kept out, gone, or never announced. */
+/**
+ * Explains a function that no node in the catalog has: it was blocked by a rule, has disappeared,
+ * or was never announced.
+ */
 function notFound({ fabric, host, removed }: RunningFabric, name: string): Explanation {
   const { absence, env, foreign, refusals, visibility } = host
   const keptOut = refusalsAtCatalog(name, { refusals, removed, policy: visibility.policy })
@@ -247,7 +251,7 @@ function notFound({ fabric, host, removed }: RunningFabric, name: string): Expla
   }
   const notAllowed = foreign.explain('functions', name)
   if (notAllowed !== undefined) return { kind: 'function', name, verdict: 'blocked', ...notAllowed }
-  // Its lease has ended, and it is not yet removed: it counts as gone.
+  // An entry whose lease has expired but that has not been removed yet counts as gone.
   if (names.includes(name)) {
     const reason = 'it was there, and its node has not been heard of since its lease ended'
     return unanswered(name, 'gone', reason)
@@ -267,7 +271,10 @@ function unanswered(name: string, verdict: string, reason: string): Explanation 
   return { kind: 'function', name, verdict, reason, since: null, candidates: [], next: [] }
 }
 
-/** Since when calls that ask for exactly this fail, if there were any. */
+/**
+ * Returns the time since which calls with exactly this selector have been failing, or null if none
+ * failed.
+ */
 function refusedSince({ host }: RunningFabric, selector: Selector): number | null {
   const wanted = wantedBy(selector)
   return earliest(
@@ -275,7 +282,10 @@ function refusedSince({ host }: RunningFabric, selector: Selector): number | nul
   )
 }
 
-/** Since when messages for the cluster can not go on, as far as there were any. */
+/**
+ * Returns the time since which messages for the cluster could not be forwarded, or null if none
+ * were refused.
+ */
 function stoppedSince({ host }: RunningFabric, cluster: string): number | null {
   return earliest(host.refusals.of('route', cluster).map(({ first_at }) => first_at))
 }

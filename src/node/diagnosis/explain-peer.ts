@@ -1,7 +1,7 @@
 /**
- * What is known of another node: whether it is linked, dialled, alive and listed, why or why not,
- * and how that came about. What holds now stands before what has happened, and of that the latest
- * comes last.
+ * Explains what this node knows about a peer: whether it is linked, dialled, alive and listed, why
+ * or why not, and how that came about. The current state comes first, followed by past events from
+ * oldest to newest.
  */
 
 import { isSameNodeUrl } from '../../base/index.ts'
@@ -23,7 +23,7 @@ import type { PeerExplanation } from '../wiring/fabric.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { unfitCandidate } from './unfit-candidate.ts'
 
-/** Events shown of one peer; the latest are kept. */
+/** The maximum number of events shown for one peer. The newest are kept. */
 const EVENTS_SHOWN_MAX = 12
 
 export function explainPeer(running: RunningFabric, nodeId: string): Explanation {
@@ -72,7 +72,7 @@ function linkCandidates(link: LinkView): ExplainedCandidate[] {
       sends_failed: link.sends_failed,
       breaker: link.breaker,
     }
-    // Frames leave over the dialed link where there is one.
+    // Frames are sent over the dialed link if there is one.
     const chosen = direction === 'dialed' || link.dialed === null
     const reasons = [{ code: direction, text }]
     return { id: remote, cluster_id: link.cluster_id, qualifies: true, chosen, reasons, facts }
@@ -92,8 +92,8 @@ function dialCandidate(dialing: DialExplanation): ExplainedCandidate {
 }
 
 /**
- * What failure detection, the list of peers and the history of its links say of the peer; empty:
- * nothing.
+ * Returns what failure detection, the peer list and the link history say about the peer. The result
+ * is empty if they have no information.
  */
 function standing({
   hidden,
@@ -131,10 +131,13 @@ function knownIds({ fabric, nodeId: self }: RunningFabric): readonly string[] {
   return [...new Set([...known, ...peers.views.listedIds()])].sort()
 }
 
-/** Known nodes listed when an unknown one was asked for. */
+/** The maximum number of known nodes listed when the requested node is unknown. */
 const NODES_NAMED_MAX = 20
 
-/** Most likely the name of a node was given, which only the node itself knows, or a misspelt id. */
+/**
+ * Explains an unknown id. Most likely the user misspelt the id or gave a node's name, which only
+ * that node itself knows.
+ */
 function unknownPeer(running: RunningFabric, given: string): Pick<Explanation, 'reason' | 'next'> {
   const { host, nodeId: self } = running
   if (given === host.settings.name)
@@ -194,7 +197,7 @@ function suspicionText({
   return `it is suspected to be dead: ${reasonWords(reason)}${end}`
 }
 
-/** What each part of the node holds of the peer at this moment. */
+/** Returns the peer's current state according to each component of the node. */
 function present({ fabric, host }: RunningFabric, known: PeerExplanation): Evidence[] {
   const { dialing, hidden, membership, node_id: id } = known
   const isListed = fabric.peers.views.listedIds().includes(id)
@@ -258,8 +261,8 @@ const ALIVE: ReadonlySet<MembershipEventType> = new Set([
 ])
 
 /**
- * What has happened, the latest last. Of a node that is missed, only since it was last well: what
- * was before belongs to an earlier fault.
+ * Returns past events, oldest first. For a suspected or failed node, the list starts when the node
+ * was last healthy, because earlier events belong to an earlier fault.
  */
 function past(running: RunningFabric, known: PeerExplanation): Evidence[] {
   const events = happened(running, known).sort((a, b) => (a.at ?? 0) - (b.at ?? 0))
@@ -272,11 +275,14 @@ function past(running: RunningFabric, known: PeerExplanation): Evidence[] {
 }
 
 interface Happened extends Evidence {
-  /** It shows that the node was there. */
+  /** True if the event shows that the node was alive. */
   readonly isWell?: boolean
 }
 
-/** Of refusals the last one stands for all. */
+/**
+ * Collects link, membership and refusal events. Repeated refusals appear once, at the time of the
+ * last one.
+ */
 function happened(
   { fabric, host: { refusals } }: RunningFabric,
   { dialing, membership, node_id: id }: PeerExplanation,
@@ -295,7 +301,8 @@ function happened(
     ...(membership?.events ?? []).map(
       (event): Happened => ({
         what: 'failure detection',
-        // Others stamp what they were the first to say by clocks of their own.
+        // An event that another node originated is timestamped by that node's clock, so the local
+        // time is used where it is known.
         at:
           event.event_id === membership?.reason.event.event_id
             ? membership.reason.since
@@ -307,7 +314,7 @@ function happened(
     ...refused.map(
       ({ count, detail, kind, last_at }): Happened =>
         kind === 'dial'
-          ? // The dialling says how it failed.
+          ? // If there is a dial state, it already reports how the dial failed.
             {
               what: 'dialling',
               at: last_at,

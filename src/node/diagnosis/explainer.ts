@@ -1,7 +1,7 @@
 /**
- * Explanations in one form, whatever they are about: a verdict, the reason, since when, every
- * candidate with what speaks for and against it, and where to look next. They read the running node
- * and change nothing.
+ * Produces explanations, which have the same form for every subject: a verdict, the reason, since
+ * when it holds, every candidate with the reasons for and against it, and where to look next.
+ * Explaining only reads the running node and changes nothing.
  */
 
 import { isThenable } from '../../base/index.ts'
@@ -24,7 +24,7 @@ import { explainPeer } from './explain-peer.ts'
 import { whySkipped } from './skipped-routes.ts'
 import { unfitCandidate } from './unfit-candidate.ts'
 
-/** What programs get as `node.explain`. */
+/** The API that applications use as `node.explain`. */
 export interface Explainer {
   function(name: string, question?: FunctionQuestion): Explanation
   route(cluster: string, avoid?: readonly string[]): Explanation
@@ -32,14 +32,14 @@ export interface Explainer {
   topic(topic: string): Explanation
   queue(name: string): Explanation
   /**
-   * Of a kind that a system declares.
-   * @throws InvalidOptionError when none does, or when other nodes have to be asked: see
-   *   {@link ask}
+   * Explains a subject of a kind that one of the node's systems declares.
+   * @throws {InvalidOptionError} If no system declares the kind, or if other nodes have to be
+   *   queried. Use {@link ask} in that case.
    */
   of(kind: string, name: string): Explanation
   /**
-   * The same for all kinds of systems.
-   * @throws InvalidOptionError when none declares it (by way of the promise)
+   * Like `of`, but works for every kind that a system declares, including those that query other
+   * nodes. Rejects with `InvalidOptionError` if no system declares the kind.
    */
   ask(kind: string, name: string): Promise<Explanation>
 }
@@ -122,7 +122,7 @@ function dampeningText({ advertiser, reason, remaining_seconds }: DampenedRoute)
   return `the route through ${advertiser} ${state} for another ${Math.ceil(remaining_seconds)} s (fabric_route_stability)`
 }
 
-/** What becomes of a message for another cluster. */
+/** Describes what would happen to a message for another cluster. */
 function planVerdict(plan: Plan): Pick<Explanation, 'verdict' | 'reason'> {
   const { next_peer_url: next, planned_path: path, reason, steps } = plan
   if (next === null) {
@@ -145,7 +145,7 @@ function routeCandidate(
 ): ExplainedCandidate {
   const { advertiser, filtered_reason: filter, metrics, score, tiebreakers, via_node } = route
   const way = plan.steps.at(-1)
-  // Another source of ways may have been asked first.
+  // The selected route may be unused, because another routing source may have been consulted first.
   const isUsed = route === selected && way?.step === 'path_vector' && way.outcome === 'chosen'
   return {
     id: route.path.hops.join(' > '),
@@ -167,7 +167,9 @@ function routeCandidate(
   }
 }
 
-/** The other sources of ways, in the order asked. */
+/**
+ * Returns the candidates from the other routing sources, in the order in which they were consulted.
+ */
 function stepCandidates({ steps }: Plan): ExplainedCandidate[] {
   return steps
     .filter(({ step }) => step !== 'path_vector' && step !== 'hub')
@@ -181,7 +183,10 @@ function stepCandidates({ steps }: Plan): ExplainedCandidate[] {
     }))
 }
 
-/** Those of nodes, those that ways lead to, and this node's own. */
+/**
+ * Returns the clusters of known nodes, the destinations of known routes, and this node's own
+ * cluster.
+ */
 function knownClusters(
   { catalog, peers, routing }: RunningFabric['fabric'],
   own: string,
@@ -196,7 +201,7 @@ function knownClusters(
   ].sort()
 }
 
-/** Known clusters listed when an unknown one was asked for. */
+/** The maximum number of known clusters listed when the requested cluster is unknown. */
 const CLUSTERS_NAMED_MAX = 20
 
 function unknownCluster(

@@ -1,9 +1,9 @@
 /**
- * What the nodes of the fabric say of themselves, side by side: those with the name of this one,
- * and their releases where they differ.
+ * Compares what the nodes of the fabric report about themselves. It finds nodes that have the same
+ * name as this one, and lists the releases in use if they differ.
  *
- * One node reports the releases for all: the first by its id. It counts since when they differ from
- * the starts of the nodes, so that this outlives its own restarts.
+ * Only the node with the lowest id reports the releases. It derives the time since which they
+ * differ from the nodes' start times, so that the value survives its own restarts.
  */
 import type { Env } from '../../base/index.ts'
 import type { NodeFacts } from '../../telemetry/index.ts'
@@ -15,15 +15,16 @@ import type { Fabric } from '../wiring/fabric.ts'
 type Census = Pick<NodeFacts, 'namesakes' | 'releases'>
 
 /**
- * How long a census stands, ms, at least, and for each node: of 2,000 nodes it takes milliseconds.
+ * How long a census is cached: a minimum, and a time per node. A census of 2,000 nodes takes
+ * milliseconds.
  */
 const STANDS_MS = 4_000
 const STANDS_EACH_MS = 5
 const NODES_NAMED_MAX = 20
-/** A node knows the others this long after its start, ms. */
+/** The time that a node needs after its start to learn about the other nodes. */
 const JUST_STARTED_MS = 10_000
 
-/** Returns the facts as of the last few seconds. */
+/** Returns a function that yields the census, which may be a few seconds old. */
 export function createFabricCensus(
   { clock }: Pick<Env, 'clock'>,
   nodeId: string,
@@ -54,7 +55,8 @@ export function createFabricCensus(
       return {}
     }
     const upMs = clock.monotonic() - startedMs
-    // Of two that were there when this node started, it is the younger one.
+    // If the other node already existed when this node started, the name has been shared since this
+    // node's start.
     if (sharedSince?.name !== name)
       sharedSince = { name, at: clock.wall() - (upMs <= JUST_STARTED_MS ? upMs / 1000 : 0) }
     const ids = others.slice(0, NODES_NAMED_MAX).map(({ id }) => id)
@@ -69,7 +71,7 @@ export function createFabricCensus(
     }
   }
 
-  /** Since its last sign of life. */
+  /** Returns the time since the node's last sign of life. */
   function silentMsOf(id: string): number {
     return fabric.peers.sender.isConnected(id) && fabric.membership.stateOf(id) === 'alive'
       ? 0
@@ -96,7 +98,10 @@ export function createFabricCensus(
     }
   }
 
-  /** Unix seconds; of a node that has not said so yet, now. */
+  /**
+   * Returns a node's start time in Unix seconds, or the current time if the node has not reported
+   * it yet.
+   */
   function startOf(id: string): number {
     const report = fabric.catalog.reportOf(id)
     return report === undefined ? clock.wall() : report.epoch / 1000

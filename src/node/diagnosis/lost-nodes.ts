@@ -1,9 +1,9 @@
 /**
- * What nodes that are gone took along.
+ * Tracks the functions, queues and services that were lost with failed nodes.
  *
- * A node that is found dead stays in the catalog until its lease is over. What it offered is copied
- * before that, and held against what other nodes offer now each time somebody asks: a function that
- * another node has by now is not missing.
+ * A node that is declared dead stays in the catalog until its lease expires. Its entries are copied
+ * before then. Each query compares the copy with what other nodes currently offer, so a function
+ * that another node now provides is not reported as missing.
  */
 
 import { type Cancel, copiedText } from '../../base/index.ts'
@@ -13,20 +13,22 @@ import type { Fabric } from '../wiring/fabric.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 
 interface Taken {
-  /** Empty: that of this node, or not known. */
+  /** The node's region. Empty if it is the same as this node's, or unknown. */
   readonly region: string
   readonly functions: readonly { readonly name: string; readonly refusedBefore: number }[]
   readonly queues: readonly { readonly name: string; readonly cluster_id: string }[]
   readonly services: readonly { readonly name: string; readonly namespace: string }[]
 }
 
-/** Nodes remembered; the one lost first is forgotten first. */
+/** The maximum number of lost nodes remembered. The node that was lost first is dropped first. */
 const NODES_MAX = 1_000
-/** Entries remembered of one node. */
+/** The maximum number of entries of each kind remembered for one node. */
 const ENTRIES_MAX = 500
-/** Reported of one node, of each kind. */
+/** The maximum number of entries of each kind reported for one node. */
 const REPORTED_MAX = 20
-/** Refusals that began so shortly before a node was found dead are due to its loss, s. */
+/**
+ * Refusals that began up to this long before a node was declared dead are attributed to its loss.
+ */
 const NOTICED_SECONDS = 15
 
 export class LostNodes {
@@ -44,7 +46,10 @@ export class LostNodes {
     })
   }
 
-  /** Reads the facts of several nodes, with one look at what was refused. */
+  /**
+   * Returns a function that reads the facts of a lost node. It can be called for several nodes and
+   * scans the refusals only once.
+   */
   reader(): (nodeId: string) => LostNodeFacts {
     let refused: ReadonlyMap<string, number> | undefined
     return (nodeId) => {
@@ -83,7 +88,7 @@ export class LostNodes {
     return nodeId === this.#fabric.nodeId || nodeProblem(this.#fabric, nodeId) === undefined
   }
 
-  /** Copies what the catalog has of a node. */
+  /** Copies a node's catalog entries, unless they were already copied. */
   #note(nodeId: string): Taken {
     const known = this.#taken.get(nodeId)
     if (known !== undefined) return known
@@ -126,8 +131,8 @@ export class LostNodes {
   }
 
   /**
-   * Calls for which there was no node, by function.
-   * @param until only where the first was before that, Unix seconds
+   * Counts, per function, the calls that were refused because no node was available.
+   * @param until Counts only refusals that first occurred before this time, in Unix seconds.
    */
   #refusedCalls(until = Number.POSITIVE_INFINITY): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
@@ -139,5 +144,8 @@ export class LostNodes {
   }
 }
 
-/** Of refused calls: all nodes with the function are away, or forgotten. */
+/**
+ * The refusal reasons that mean that all nodes with the function are unreachable or have been
+ * removed from the catalog.
+ */
 const NOBODY_LEFT: ReadonlySet<string> = new Set(['node', 'gone'])

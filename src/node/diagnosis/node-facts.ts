@@ -32,38 +32,41 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { withFunctions } from './blocking-calls.ts'
 import type { LostNodes } from './lost-nodes.ts'
 
-/** What a node reports to the doctor, its systems included. */
+/** The facts that a node reports to the doctor, including those of its systems. */
 export interface NodeFacts extends FabricFacts, QueueNodeFacts {}
 
 /**
- * What a node leaves out when it judges its own facts every few seconds: at 2,000 nodes the rest
- * would cost more than all other monitoring.
+ * Selects the facts that a node collects when it examines itself every few seconds. At 2,000 nodes,
+ * the full set would cost more than all other monitoring together.
  */
 export interface FactsWanted {
-  /** Of peers: those it is linked to, or has trouble with. */
+  /** With `notable`, only peers that this node is linked to or has trouble with are reported. */
   readonly peers: 'all' | 'notable'
   /**
-   * Whether to find out what would become of a message for a cluster; those left out count as
-   * reached.
+   * Whether to compute the forwarding plan for a cluster. Clusters that are skipped count as
+   * reachable.
    */
   plans(cluster: string, routes: number): boolean
 }
 
 const EVERYTHING: FactsWanted = { peers: 'all', plans: () => true }
 
-/** What the facts are read from. */
+/** The sources that the facts are read from. */
 export interface FactSources {
   readonly running: RunningFabric
   readonly instanceId: string
   readonly uptimeSeconds: number
   readonly monitoringUrl: string | null
   readonly certificates: readonly CertificateFacts[]
-  /** Undefined where nothing is measured. */
+  /** Undefined if the node collects no telemetry. */
   readonly telemetry: NodeTelemetry | undefined
   readonly alerts: readonly (Alert & Partial<AlertHistoryRecord>)[]
 }
 
-/** Records reported at once: the latest say what is wrong now. */
+/**
+ * The maximum number of refusal records in one report. The newest are kept, because they show what
+ * is wrong now.
+ */
 const REFUSALS_REPORTED_MAX = 200
 
 export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING): NodeFacts {
@@ -130,8 +133,8 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
 }
 
 /**
- * Calls that failed or took long, of functions that run here. Those of the node itself wait for
- * others, and block nothing.
+ * Returns the failed or slow calls of functions that run on this node. Built-in functions are
+ * excluded, because they spend their time waiting and do not block the event loop.
  */
 function slowCalls(
   functions: ReturnType<Registry['list']>,
@@ -176,15 +179,15 @@ function alertFacts(
   }
 }
 
-/** Without those that said goodbye. */
+/** Nodes that left gracefully are not counted. */
 function memberCounts({ membership }: Fabric): NonNullable<NodeFacts['members']> {
   const { alive_nodes, failed_nodes, suspect_nodes } = membership.snapshot().membership_counts
   return { total: alive_nodes + suspect_nodes + failed_nodes, failed: failed_nodes }
 }
 
 /**
- * Every node that some part of this one knows: the directory, the links, failure detection, and
- * those to be dialed.
+ * Reports every node that any component of this node knows: the directory, the links, failure
+ * detection and the dialer.
  */
 function peerFacts(running: RunningFabric, wanted: FactsWanted): PeerFacts[] {
   const { dialing, membership, peers } = running.fabric
@@ -220,7 +223,7 @@ function peerFacts(running: RunningFabric, wanted: FactsWanted): PeerFacts[] {
   return reported.sort().map((id) => factsOfPeer(id, known, running))
 }
 
-/** What the parts of the node know of others, by their ids. */
+/** What the node's components know about other nodes, keyed by node id. */
 interface KnownPeers {
   readonly links: ReadonlyMap<string, LinkView>
   readonly dials: ReadonlyMap<string, DialExplanation>
@@ -250,7 +253,7 @@ function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): Pee
     hidden_reason: known.hidden.get(id)?.reason ?? null,
     linked: link !== undefined,
     link: linkFacts(link, known.histories.get(id), roundTripMs),
-    // A status was on its way for half a round trip.
+    // The offset is corrected for the half round trip that the status message spent in transit.
     clock_offset_seconds: offset === undefined ? null : offset + (roundTripMs ?? 0) / 2_000,
     departed: isDeparted(known.hidden.get(id)) || hasLeft,
     ...livenessFacts(id, known, running),
@@ -260,7 +263,10 @@ function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): Pee
   }
 }
 
-/** What failure detection holds of a node, and what it took along if it is missed. */
+/**
+ * Returns a node's state according to failure detection. For a suspected or failed node, it adds
+ * the functions, queues and services that were lost with it.
+ */
 function livenessFacts(
   id: string,
   { dials, lostFacts, members }: KnownPeers,
@@ -270,7 +276,7 @@ function livenessFacts(
   const state = member?.state
   const liveness = state === undefined || state === 'joining' ? null : state
   const isDialFailing = (dials.get(id)?.consecutive_failures ?? 0) > 0
-  // Only of peers in trouble, as it comes with their whole history.
+  // The time is looked up only for peers in trouble, because `explain` builds their whole history.
   const isUntroubled = liveness === null || (liveness === 'alive' && !isDialFailing)
   const since = isUntroubled ? null : (fabric.membership.explain(id)?.reason.since ?? null)
   const isMissed = liveness === 'failed' || liveness === 'suspect'
@@ -346,7 +352,8 @@ function routeFacts({ catalog, routing }: Fabric, own: string, wanted: FactsWant
       if (!wanted.plans(cluster, known.routes))
         return { ...known, plan_reason: 'ok', planned_path: [] }
       const { forwarding_plan: plan } = routing.explain(cluster)
-      // A guess is made where the only way known is too long: the message will end on it.
+      // Routing falls back to a neighbour when the only known route has too many hops. The message
+      // will still run out of hops, so that is what is reported.
       const tooLong =
         plan.reason === 'fallback_neighbor'
           ? plan.steps.find(({ outcome }) => outcome === 'over_budget')

@@ -1,11 +1,12 @@
 /**
- * What nodes report of themselves with their beats: this one writes its own report, and reads those
- * of all others, however far they are.
+ * The self-reports that nodes attach to their heartbeats. This node writes its own report and reads
+ * those of all other nodes, however distant.
  *
- * A beat is due every quarter of the catalog's lifetime, half a minute. In a small fabric, where
- * they cost little, this node gives more of them, and it gives one at once when its problems
- * change. Beats wait for other frames, so neighbours get that one by itself. All nodes do so, hence
- * the pauses grow with the fabric: its beats stay below a hundred a second.
+ * A heartbeat is due every quarter of the catalog TTL, which is half a minute. In a small fabric,
+ * where heartbeats are cheap, this node sends them more often. It also sends one promptly when its
+ * problems change. Heartbeats normally wait to travel with other frames, so that one is sent to
+ * neighbours separately. Because every node does this, the intervals grow with the fabric, which
+ * keeps its total below a hundred heartbeats per second.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { SEVERITIES, type Suspicion } from '../../telemetry/index.ts'
@@ -33,16 +34,19 @@ export interface SelfReportDeps {
     readonly sync: Pick<Fabric['sync'], 'sendHeartbeat'>
   }
   vitals(): Vitals
-  /** What is wrong by the facts of this node, as of the last few seconds. */
+  /** Returns the problems found in this node's own facts. The result may be a few seconds old. */
   suspicions(): readonly Suspicion[]
 }
 
 const LOOK_MS = 1_000
-/** Neighbours that hear of changed problems at once; the others have it with the next beats. */
+/**
+ * How many neighbours are told about changed problems immediately. The others learn of them with
+ * the next heartbeats.
+ */
 const TOLD_MAX = 20
 
 /**
- * Longest time between two reports, ms.
+ * The longest interval between two reports.
  * @internal
  */
 export function reportIntervalMs(nodes: number): number {
@@ -50,14 +54,14 @@ export function reportIntervalMs(nodes: number): number {
 }
 
 /**
- * Shortest time between two reports of changed problems, ms.
+ * The shortest interval between two reports of changed problems.
  * @internal
  */
 export function reportPauseMs(nodes: number): number {
   return 3_000 + 10 * nodes
 }
 
-/** Reports from now on. Returns a function that ends it. */
+/** Starts reporting, and returns a function that stops it. */
 export function startSelfReports({
   env,
   fabric,
@@ -109,7 +113,7 @@ export function startSelfReports({
   }
 }
 
-/** The worst of them, each since it was first reported. */
+/** Returns the most severe problems. Each keeps the start time with which it was first reported. */
 function problemsOf(
   found: readonly Suspicion[],
   nodeId: string,
@@ -135,14 +139,15 @@ function problemsOf(
 
 export interface HeardVitals {
   readonly vitals?: Vitals
-  /** Unix seconds by the clock of this node. */
+  /** When the vitals were received, in Unix seconds on this node's clock. */
   readonly observedAt?: number
 }
 
 /**
- * Reads the vitals of other nodes, each report once: while nothing changes, the answer is the same
- * object.
- * @param about what else is known of a node, the same object while that does not change
+ * Creates a reader for the vitals of other nodes. Each report is decoded once, and the reader
+ * returns the same object as long as nothing changes.
+ * @param about Returns what else is known about a node. It must return the same object as long as
+ *   that information does not change.
  */
 export function createReportReader<T extends object>(
   clock: Env['clock'],
@@ -180,8 +185,8 @@ export function createReportReader<T extends object>(
 }
 
 /**
- * Nodes that report problems: a few with each fault before further ones with the same, and the
- * worst of them first.
+ * Returns the nodes that report problems. A few nodes for each kind of problem come before further
+ * nodes with the same problem. Within each such round, the most severe come first.
  */
 export function troubledNodes(catalog: Pick<Fabric['catalog'], 'nodes' | 'reportOf'>): string[] {
   const alike = new Map<string, number>()

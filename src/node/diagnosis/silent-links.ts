@@ -1,37 +1,40 @@
 /**
- * Links that are open and silent. They do not say why: the node at the other end may be stopped, or
- * the way to it cut. A further connection does: the kernel of a machine accepts it for a process
- * that is stopped.
+ * Diagnoses links that are open but silent. The link itself does not show the cause: the remote
+ * process may be frozen, or the network path to it may be cut. Opening another connection tells the
+ * two apart, because the kernel still accepts connections for a frozen process.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { type AddressState, addressStateIn } from '../../telemetry/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import type { Fabric } from '../wiring/fabric.ts'
 
-/** Shorter than failure detection takes for its verdict, so that the answer is there with it. */
+/**
+ * The dial timeout. It is shorter than the time that failure detection needs, so the result is
+ * ready when the verdict is.
+ */
 const DIAL_MS = 1_500
 const DIALS_MAX = 8
 const LOOK_MS = 1_000
 /**
- * A link over which nothing came for so many looks is pinged. A way that is cut in one direction is
- * to be listed within 15 s, and half of that passes until the doctor has looked and reported.
- * Failure detection alone takes longer: it probes one neighbour a second. A quiet node with ten
- * links sends one or two pings a second.
+ * A link that received nothing for this many checks is pinged. A path that is cut in one direction
+ * should be reported within 15 s, and the doctor needs half of that to examine and report. Failure
+ * detection alone takes longer, because it probes one neighbour per second. An idle node with ten
+ * links sends one or two pings per second.
  */
 const QUIET_LOOKS = 4
-/** After so many looks, a link without an answer to the ping is silent. */
+/** A link that has not answered the ping after this many checks counts as silent. */
 const SILENT_LOOKS = QUIET_LOOKS + 2
 
-/** What came over the links to a node. */
+/** The traffic received over the links to one node. */
 interface Heard {
   readonly bytes: number
-  /** Looks since then. */
+  /** The number of checks since `bytes` last changed. */
   looks: number
 }
 
 export class SilentLinks {
   readonly #fabric: Fabric
-  /** How the address of a node answered; null while that is being found out for the first time. */
+  /** How each node's address responded to a dial. Null while the first dial is in progress. */
   readonly #answers = new Map<string, AddressState | null>()
   readonly #dialing = new Set<string>()
   readonly #heard = new Map<string, Heard>()
@@ -48,7 +51,10 @@ export class SilentLinks {
     ]
   }
 
-  /** Undefined: its link is not silent, or nothing is known yet. */
+  /**
+   * Returns how the node's address responded, or undefined if its link is not silent or there is no
+   * result yet.
+   */
   addressOf(nodeId: string): AddressState | undefined {
     return this.#answers.get(nodeId) ?? undefined
   }
@@ -57,7 +63,10 @@ export class SilentLinks {
     for (const stop of this.#stops) stop()
   }
 
-  /** Nodes that are alive by the word of others may be silent to this one alone. */
+  /**
+   * Checks nodes that count as alive. A node that others report as alive may still be silent
+   * towards this node.
+   */
   #look(): void {
     const { membership } = this.#fabric
     const isSilent = new Map(
@@ -67,8 +76,8 @@ export class SilentLinks {
     )
     this.#listen()
     const [unanswered, ...more] = [...this.#heard].filter(([, { looks }]) => looks >= SILENT_LOOKS)
-    // Several at once are nodes that are lost, or a network that is cut: failure detection finds
-    // out which.
+    // Several silent links at once indicate lost nodes or a network partition. That case is left to
+    // failure detection.
     if (unanswered !== undefined && more.length === 0) isSilent.set(unanswered[0], true)
     for (const id of this.#answers.keys())
       if (membership.stateOf(id) === 'alive' && !isSilent.has(id)) isSilent.set(id, true)

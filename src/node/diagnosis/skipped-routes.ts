@@ -1,12 +1,13 @@
 /**
- * Why a route was passed over: by its score, or by the tie-break that decided between equal scores.
+ * Explains why a route was not chosen: its score, or the tie-break that decided between equal
+ * scores.
  */
 import type { PlanStep, RouteCandidate } from '../../fabric/index.ts'
 import type { ExplainedReason } from '../../telemetry/index.ts'
 
 /**
- * @param selected the route that is preferred to all others; null: none will do
- * @param way what settled where a message goes
+ * @param selected The best route, or null if no route qualifies.
+ * @param way The planning step that decided where a message goes.
  */
 export function whySkipped(
   route: RouteCandidate,
@@ -28,7 +29,7 @@ export function whySkipped(
   }
 }
 
-/** In the order in which routes are compared. */
+/** Checks the tie-breakers in the same order in which routes are compared. */
 function tieBreakText(route: RouteCandidate, selected: RouteCandidate): string {
   for (const [index, { name, value }] of route.tiebreakers.entries()) {
     const best = selected.tiebreakers[index]?.value
@@ -42,7 +43,10 @@ function tieBreakText(route: RouteCandidate, selected: RouteCandidate): string {
   return `loses by the node it leaves through: ${route.via_node}, the best has ${selected.via_node}`
 }
 
-/** A rule that prefers more compares the negative. */
+/**
+ * A tie-breaker that prefers higher values compares them negated, so the sign is restored for
+ * display.
+ */
 function shownTie(name: string, value: number | string | undefined): string {
   return String(name === 'reliability_score' && typeof value === 'number' ? -value : value)
 }

@@ -1,6 +1,6 @@
 import type { ExplainedCandidate } from '../../telemetry/index.ts'
 
-/** What would be a candidate if that were not against it. */
+/** Builds a candidate that is disqualified for the given reason. */
 export function unfitCandidate(
   id: string,
   code: string,

@@ -1,8 +1,8 @@
 /**
- * Records that all nodes share, on their way from neighbour to neighbour. A node sends a neighbour
- * all that it knows when they link, and each further one at once; whoever learns of one passes it
- * on. So a record crosses the fabric in as many hops as a message, and a node that was away gets it
- * with its first link.
+ * Floods records that all nodes share from neighbour to neighbour. When two nodes link, each sends
+ * the other all records that it knows, and then every new record immediately. A node that learns a
+ * new record forwards it. A record therefore crosses the fabric in as many hops as a message does,
+ * and a node that was unreachable catches up with its first link.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { PeerSender } from '../../fabric/index.ts'
@@ -10,24 +10,24 @@ import type { PeerSender } from '../../fabric/index.ts'
 export interface RecordExchangeDeps<T> {
   readonly timers: Env['timers']
   readonly links: Pick<PeerSender, 'connectedWith' | 'has' | 'send'>
-  /** Announced by nodes that understand the records. */
+  /** The protocol extension that nodes announce if they understand these records. */
   readonly extension: Parameters<PeerSender['connectedWith']>[0]
-  /** All that are known here. */
+  /** Returns all records that this node knows. */
   known(): readonly T[]
-  /** @returns those that are new here */
+  /** @returns The records that were new to this node. */
   learn(records: readonly T[]): readonly T[]
-  /** As a neighbour may read them. */
+  /** Builds a frame with the records in the form that the neighbour is allowed to read. */
   frameFor(nodeId: string, records: readonly T[]): Frame
   /**
-   * Neighbours for whom it is the same get one frame, which is printed once. Default: each has one
-   * of its own.
+   * Groups neighbours. Those with the same audience share one frame, which is serialized once. By
+   * default, each neighbour gets its own frame.
    */
   audienceOf?(nodeId: string): string
 }
 
 type Frame = Parameters<PeerSender['send']>[1]
 
-/** A neighbour that could not be sent something gets all again after this time. */
+/** If sending to a neighbour fails, all records are sent to it again after this delay. */
 const RETRY_MS = 1_000
 
 export class RecordExchange<T> {
@@ -38,7 +38,10 @@ export class RecordExchange<T> {
     this.#deps = deps
   }
 
-  /** An empty list says that there are none. */
+  /**
+   * Sends all records to a newly linked neighbour. An empty list is sent too, to say that there are
+   * none.
+   */
   linked(nodeId: string, isUp: boolean): void {
     const { extension, frameFor, known, links } = this.#deps
     this.#retries.get(nodeId)?.()
@@ -46,7 +49,7 @@ export class RecordExchange<T> {
     if (isUp && links.has(nodeId, extension)) this.#send(nodeId, frameFor(nodeId, known()))
   }
 
-  /** @param except who knows already */
+  /** @param except A neighbour that already has the records. */
   spread(records: readonly T[], except?: string): void {
     const { audienceOf, extension, frameFor, links } = this.#deps
     if (records.length === 0) return

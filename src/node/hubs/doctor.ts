@@ -1,4 +1,6 @@
-/** The doctor's rule for hubs: a cluster with one hub left is cut off when that one fails too. */
+/**
+ * The doctor's rules for hubs. A cluster with only one hub left is cut off if that hub fails too.
+ */
 
 import type { Hubs } from '../../fabric/index.ts'
 import type { FactsOf } from '../../telemetry/index.ts'
@@ -15,18 +17,18 @@ const { listOf, number, optional, orNull, record, text, time } = factsOf
 
 const missingHub = record({
   url: text,
-  /** Null: it was never linked. */
+  /** Null if the hub was never linked. */
   since: orNull(time),
 })
 export type MissingHub = FactsOf<typeof missingHub>
 
 const facts = record({
-  /** Of a node that depends on hubs of other clusters. */
+  /** Present only for a node that depends on hubs in other clusters. */
   hub_use: optional(
     record({
       linked: number,
       configured: number,
-      /** Those it cannot reach, in the order in which it turns to them. */
+      /** The hubs that the node cannot reach, in its order of preference. */
       missing: listOf(missingHub),
     }),
   ),
@@ -54,7 +56,7 @@ interface HubShortage {
   readonly first: MissingHub | undefined
 }
 
-/** Nodes with so many links to hubs. */
+/** Returns a finder for the nodes that are linked to exactly `wanted` hubs. */
 const linkedTo =
   (wanted: number) =>
   ({ nodes }: Examination<HubsFacts>): HubShortage[] =>
@@ -78,7 +80,8 @@ export const hubsDoctor = doctorOf(facts, [
     code: 'hub_missing',
     find: linkedTo(1),
     severity: 'warning',
-    // One hub is missing to many clusters: that is one fault.
+    // The finding is attributed to the hub, so that a hub missed by many clusters counts as one
+    // fault.
     node: ({ first, node }) => first?.url ?? node,
     subject: ({ first }) => first?.url ?? 'fabric_hubs',
     summary: ({ cluster, first }) =>

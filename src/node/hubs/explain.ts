@@ -1,6 +1,6 @@
 /**
- * The hubs as candidates for a message to another cluster: which one gets it, and which one takes
- * over.
+ * Presents the hubs as candidates for a message to another cluster: which hub gets the message, and
+ * which would take over.
  */
 import type { Hubs, Plan } from '../../fabric/index.ts'
 import { duration, type ExplainedCandidate, type ExplainedReason } from '../../telemetry/index.ts'
@@ -14,7 +14,7 @@ const STANDS_BY: ExplainedReason = {
   text: 'is linked, and takes over at once if the hub in use fails',
 }
 
-/** @param now Unix seconds */
+/** @param now The current time in Unix seconds. */
 export function hubCandidates(
   hubs: Hubs | undefined,
   plan: Plan,

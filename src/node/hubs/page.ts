@@ -1,8 +1,8 @@
-/** What the dashboard shows of hubs: which nodes are hubs, and which clusters use which of them. */
+/** The dashboard page for hubs: which nodes are hubs, and which clusters use each of them. */
 import type { Hubs } from '../../fabric/index.ts'
 import type { SystemPage, SystemTableRow } from '../../systems/contract/index.ts'
 
-/** Announced by hubs. */
+/** The capability that hubs announce. */
 export const HUB_CAPABILITY = 'hub'
 
 export const hubsPage: SystemPage = {

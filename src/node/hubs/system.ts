@@ -1,11 +1,11 @@
-/** Hubs as a system of a node: what it declares. The work is done by fabric/hubs. */
+/** Declares hubs as a system of a node. The implementation is in fabric/hubs. */
 import type { Hubs, HubView } from '../../fabric/index.ts'
 import type { FabricHubs, SystemDefinition } from '../../systems/contract/index.ts'
 import { counterBy, gaugeBy } from '../../telemetry/index.ts'
 import { hubsDoctor, hubsFacts } from './doctor.ts'
 import { HUB_CAPABILITY, hubRows, hubsPage } from './page.ts'
 
-/** Undefined: the settings name no hubs, or the node has not started. */
+/** Undefined if no hubs are configured, or if the node has not started. */
 export type HubsSystemSnapshot =
   | (ReturnType<Hubs['snapshot']> & { readonly hubs: readonly HubView[] })
   | undefined

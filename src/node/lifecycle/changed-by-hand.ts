@@ -1,5 +1,5 @@
 /**
- * What people have changed on a running node by actions and commands, in the form of its settings.
+ * Expresses as settings what operators have changed on a running node through actions and commands.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { readRules } from '../../authorization/index.ts'
@@ -11,8 +11,8 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 type Running = Pick<RunningFabric, 'fabric' | 'host'>
 
 /**
- * Of those that a node takes up from its settings file while it runs. A change of the log that ends
- * by itself is none.
+ * Returns the changes to settings that a running node can reload from its settings file. A
+ * temporary change to logging does not count.
  */
 export function changedByHand(
   { fabric }: Pick<Running, 'fabric'>,
@@ -23,7 +23,7 @@ export function changedByHand(
   return differing({ ...fabric.routing.policies, logDebugScopes, logLevel }, settings)
 }
 
-/** Of those that a settings file changes only with a restart. */
+/** Returns the changes to settings that a settings file can change only through a restart. */
 export function changedUntilRestart(
   { fabric, host }: Running,
   settings: Settings,
@@ -42,7 +42,10 @@ export function changedUntilRestart(
   )
 }
 
-/** A rule in force leaves out what it does not restrict. A setting has all members. */
+/**
+ * Converts an active rule to a setting. An active rule omits what it does not restrict, whereas a
+ * setting has every field.
+ */
 function settingOf({
   cutover_windows: windows = [],
   policy_version: version,

@@ -1,5 +1,5 @@
 /**
- * Settings turned into a node.
+ * Creates a node from settings.
  *
  * @example
  * const node = await createNode({ port: 7400 })
@@ -45,7 +45,7 @@ import { type Declarations, declarationsOf, loadSystems } from '../wiring/declar
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
 
-/** Prepares a node with the types of a contract, which it checks at run time. */
+/** Creates a node that is typed by a contract and validates against it at run time. */
 export function createNode<
   A extends Contract,
   Q extends Flag,
@@ -59,9 +59,10 @@ export function createNode<
   deps: NodeDeps & { readonly contract: A },
 ): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>>>
 /**
- * Prepares a node; nothing listens until `start`.
- * @throws SettingsError naming every unknown key and wrong value, InvalidOptionError for a system
- *   that can not be one
+ * Creates a node. It does not listen until `start` is called.
+ * @throws {SettingsError} If the settings are invalid. The error names every unknown key and
+ *   invalid value.
+ * @throws {InvalidOptionError} If a custom system definition is invalid.
  */
 export function createNode<
   Q extends Flag,
@@ -74,8 +75,8 @@ export function createNode<
   input?: SettingsWith<Q, C, L, P, M, R>,
   deps?: NodeDeps,
 ): Promise<Node & SystemsWith<Q, C, L, P, M, R>>
-// With one type argument given, the compiler infers no other. So overloads find out which of the
-// common systems are on.
+// When one type argument is given explicitly, the compiler does not infer the others. These
+// overloads therefore detect which of the common systems are enabled.
 export function createNode<A extends Api>(
   input: SettingsInput & QueuesOn & CacheOn & CoordinationOn,
   deps?: NodeDeps,
@@ -104,14 +105,14 @@ export function createNode<A extends Api>(
   input: SettingsInput & CoordinationOn,
   deps?: NodeDeps,
 ): Promise<TypedNode<A, 'coordination'>>
-/** Prepares a node with the types of an {@link Api}: `createNode<Shop>(settings)`. */
+/** Creates a node that is typed by an {@link Api}: `createNode<Shop>(settings)`. */
 export function createNode<A extends Api>(
   input?: SettingsInput,
   deps?: NodeDeps,
 ): Promise<TypedNode<A>>
 export function createNode(input?: SettingsInput, deps?: NodeDeps): Promise<Node>
 export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {}): Promise<unknown> {
-  // `connect` takes its contract among the options, so programs try that here too.
+  // `connect` takes its contract as an option, so users are likely to try the same here.
   if (contractRule.holds(memberAt(input, 'contract')))
     throw new InvalidOptionError(
       'a contract is no setting: write createNode(settings, { contract })',
@@ -123,8 +124,8 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
 }
 
 /**
- * The same by a settings file (`.toml`, `.json`) alone.
- * @throws SettingsError naming the file and every problem in it
+ * Creates a node from a settings file (`.toml` or `.json`) alone.
+ * @throws {SettingsError} If the file is invalid. The error names the file and every problem in it.
  */
 export function createNodeFromFile<A extends Contract>(
   file: string,
@@ -140,15 +141,17 @@ export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<unkno
 }
 
 /**
- * The same as an operator configures it: by options, the environment and a settings file.
- * @throws SettingsError naming every problem, and where it is
+ * Creates a node the way an operator configures one: from options, environment variables and a
+ * settings file.
+ * @throws {SettingsError} If the settings are invalid. The error names every problem and its
+ *   location.
  */
 export async function createOperatedNode(input: OperatorInput, deps: NodeDeps = {}): Promise<Node> {
   const declarations = declarationsOf(deps.systems)
   return assemble(operatorSettings(input, declarations), declarations, deps)
 }
 
-/** What {@link createOperatedNode} would run with. */
+/** Returns the settings that {@link createOperatedNode} would use. */
 export function settingsOfOperator(input: OperatorInput): OperatorSettings {
   return operatorSettings(input, declarationsOf())
 }
@@ -170,8 +173,8 @@ async function assemble(
   if (supervised === undefined && machine === undefined) refuseLeftStorage(settings, 1)
   await loadSystems(declarations.definitions, settings)
   if (deps.machine === undefined) await loadStorage(settings)
-  // On a modelled network many nodes share a process: what is measured of it says nothing about one
-  // of them.
+  // On a simulated network many nodes share one process, so process measurements say nothing about
+  // any single node.
   const isMonitored =
     settings.monitoringEnabled && (deps.network === undefined || deps.machine !== undefined)
   const meters = isMonitored ? await import('../monitoring/meters.ts') : undefined

@@ -1,6 +1,7 @@
 /**
- * Taking a node out of service while it runs: it is offered to others no longer, and what it has
- * begun comes to its end. Only this process knows of it, so a node that starts again takes work.
+ * Takes a running node out of service: it is no longer offered to other nodes, and it finishes the
+ * work that it has started. The state is kept only in this process, so a restarted node accepts
+ * work again.
  */
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { Executor } from '../../rpc/index.ts'
@@ -11,19 +12,25 @@ export interface DrainDeps {
   readonly clock: Pick<Clock, 'wall'>
   readonly executor: Pick<Executor, 'requests'>
   readonly systems: Pick<Systems, 'takeOut' | 'unfinished'>
-  /** Those are over in a moment, or wait for something to come. */
+  /**
+   * Calls of built-in functions are not waited for, because they either finish at once or are idle,
+   * waiting for an event.
+   */
   isBuiltin(name: string): boolean
   clients(): number
 }
 
 export class Drain {
-  /** The process ends once nothing is left, and is started again. */
+  /** True if the process will exit and be restarted once no work is left. */
   isRestarting = false
-  /** A restart has waited for what was left: the node stops without waiting again. */
+  /**
+   * True once a restart has waited for the remaining work. The node then stops without waiting
+   * again.
+   */
   hasLeftService = false
   readonly #deps: DrainDeps
   readonly #observers = new Set<() => void>()
-  /** Unix seconds; undefined: the node takes work. */
+  /** When draining began, in Unix seconds. Undefined while the node accepts work. */
   #since: number | undefined
 
   constructor(deps: DrainDeps) {
@@ -34,7 +41,7 @@ export class Drain {
     return this.#since !== undefined
   }
 
-  /** Null: the node takes work. */
+  /** Returns the progress of the drain, or null if the node accepts work. */
   state(): DrainState | null {
     if (this.#since === undefined) return null
     return {
@@ -45,12 +52,12 @@ export class Drain {
     }
   }
 
-  /** What has to end before the node can stop without loss. */
+  /** Returns the work that must finish before the node can stop without losing anything. */
   left(): DrainState['left'] {
     return [...this.#runningCalls(), ...this.#deps.systems.unfinished()]
   }
 
-  /** False: it was so already. */
+  /** Starts or stops draining. Returns false if the node was already in that state. */
   set(isOn: boolean): boolean {
     if (isOn === this.isOn) return false
     const { clock, systems } = this.#deps

@@ -1,4 +1,7 @@
-/** The end of a node: others take over its work, and what is running ends, before it stops. */
+/**
+ * Graceful shutdown: before a node stops, other nodes take over its work and its running requests
+ * finish.
+ */
 import type { Env } from '../../base/index.ts'
 import type { Executor } from '../../rpc/index.ts'
 import type { Drain } from './drain.ts'
@@ -6,13 +9,16 @@ import type { Drain } from './drain.ts'
 /** How long a node waits for running requests before it fails them. */
 const DRAIN_MS = 500
 const LOOK_MS = 10
-/** Other nodes know at once that a node is out of service. Clients of the cluster ask every 5 s. */
+/**
+ * How long the news that a node is out of service takes to spread. Other nodes learn it
+ * immediately, whereas cluster clients poll every 5 s.
+ */
 const NODES_NOTICE_MS = 500
 const CLIENTS_NOTICE_MS = 6_000
 
 type Time = Pick<Env, 'clock' | 'timers'>
 
-/** Takes the node out of service, and waits until nobody needs it, at most for `longestMs`. */
+/** Takes the node out of service and waits up to `longestMs` until it is no longer needed. */
 export function leaveService(time: Time, drain: Drain, longestMs: number): Promise<void> {
   const startedMs = time.clock.monotonic()
   drain.set(true)

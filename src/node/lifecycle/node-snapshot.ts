@@ -1,4 +1,4 @@
-/** What a node counts, part by part, as of now. */
+/** The current counters of a node, grouped by component. */
 
 import type { ExchangeSnapshot } from '../../pubsub/index.ts'
 import type { ExecutorSnapshot } from '../../rpc/index.ts'
@@ -32,26 +32,26 @@ export interface NodeSnapshot {
   readonly rpc: ExecutorSnapshot
   readonly workers: WorkerPoolSnapshot
   readonly pubsub: ExchangeSnapshot
-  /** Undefined without queues. */
+  /** Undefined if queues are disabled. */
   readonly queues: QueuesSnapshot | undefined
   readonly discovery: DiscoverySnapshot
   readonly streams: DiscoveryStreamsSnapshot
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   readonly fabric: FabricSnapshot | undefined
-  /** Calls and publications between nodes; undefined before the start. */
+  /** Calls and publications between nodes. Undefined until the node has started. */
   readonly reach: ReachSnapshot | undefined
-  /** Spans sent to a collector; undefined without one. */
+  /** Spans sent to a collector. Undefined if no collector is configured. */
   readonly tracing: OtlpSnapshot | undefined
 }
 
-/** What a node does beyond itself. */
+/** Counters for the traffic between this node and other nodes. */
 export interface ReachSnapshot extends RemoteCallsSnapshot {
   readonly queues: QueueFederationSnapshot
-  /** Fabric messages that could not be read. */
+  /** The number of fabric messages that could not be parsed. */
   readonly malformed: number
 }
 
-/** @param running undefined before the start */
+/** @param running Undefined until the node has started. */
 export function partsSnapshot(host: NodeHost, running: RunningFabric | undefined) {
   const { exchange, executor, registry, sessionRecords, sessions, settings, systems } = host
   const { federation, queues } = systems.of(queueSystem).snapshot()

@@ -1,6 +1,6 @@
 /**
- * The settings of a node as they hold now: those of its start, with what was taken up since, and
- * where each comes from.
+ * A node's effective settings: those that it started with plus any reloaded since, and the origin
+ * of each.
  */
 import type { Clock } from '../../base/index.ts'
 import {
@@ -16,11 +16,11 @@ export interface GivenSettings {
   readonly settings: Settings
   readonly originOf: SettingOrigin
   /**
-   * Those that options or the environment gave: a settings file that is read again does not change
-   * them.
+   * The settings that came from options or environment variables. Reloading the settings file does
+   * not change them.
    */
   readonly givenApart?: ReadonlySet<string> | undefined
-  /** Undefined: there is no settings file. */
+  /** Reads the settings file again. Undefined if there is no settings file. */
   readonly again?: ReadAgain | undefined
 }
 
@@ -41,7 +41,10 @@ export class SettingsInForce {
     return this.#current
   }
 
-  /** Unix seconds; undefined: nothing was taken up since the start. */
+  /**
+   * When settings were last reloaded, in Unix seconds. Undefined if that has not happened since the
+   * start.
+   */
   get changedAt(): number | undefined {
     return this.#changedAt
   }
@@ -61,8 +64,8 @@ export class SettingsInForce {
   }
 
   /**
-   * Secrets are masked.
-   * @param now what people have changed by other ways since
+   * Returns the settings for display, with secrets masked.
+   * @param now The settings that operators have since changed by other means.
    */
   shown(now: Partial<Settings> = {}): readonly ShownSetting[] {
     const changed = new Set(Object.keys(now).map(snakeCase))

@@ -1,4 +1,6 @@
-/** Acknowledged alerts over restarts: each is kept as long as it lasts. */
+/**
+ * Preserves alert acknowledgements across restarts. Each is stored for as long as its alert lasts.
+ */
 import type { Cancel, Env } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
 import type { Acknowledged, AlertEvent, Alerts } from '../../telemetry/index.ts'
@@ -10,12 +12,15 @@ export interface AcknowledgementsDeps {
 }
 
 const NAMESPACE = 'alerts.acknowledged'
-/** Until then a cause that lasts has shown again, also one that is measured over minutes. */
+/**
+ * How long acknowledgements are remembered after a restart. A cause that persists will have fired
+ * again by then, even one that is measured over minutes.
+ */
 export const REMEMBERED_MS = 600_000
 
 /**
- * Returns how to stop.
- * @throws StorageError (by way of the promise)
+ * Resolves with a function that stops storing acknowledgements. Rejects with `StorageError` if the
+ * stored ones cannot be read.
  */
 export async function keepAcknowledgements({
   alerts,
@@ -32,7 +37,7 @@ export async function keepAcknowledgements({
     found.map(({ value }) => value),
     REMEMBERED_MS,
   )
-  /** Alerts of earlier runs that have not shown again. */
+  /** Alerts from earlier runs that have not fired again. */
   const earlier = new Set(found.map(({ key }) => key))
 
   async function follow({ alert, type }: AlertEvent): Promise<void> {
@@ -60,7 +65,7 @@ export async function keepAcknowledgements({
   }
 
   async function forget(): Promise<void> {
-    // What can not be removed now is removed after the next start.
+    // An entry that cannot be removed now is removed after the next start.
     for (const id of earlier) await keys.remove(NAMESPACE, id).catch(() => false)
   }
 

@@ -1,5 +1,5 @@
 /**
- * How the configuration stands: which policies there are, which of them apply, and what is doubtful
+ * Summarizes the configuration: which policies exist, which of them are active, and any warnings
  * about them.
  */
 import { createHash } from 'node:crypto'
@@ -9,8 +9,8 @@ import { type Settings, settingsDocument } from '../../settings/index.ts'
 import { canonicalJson } from '../../wire/index.ts'
 
 /**
- * @param changedAt Unix seconds since which these settings are in force
- * @param namespacePolicy as it is now: its rules change while the node runs
+ * @param changedAt When these settings took effect, in Unix seconds.
+ * @param namespacePolicy The current namespace policy. Its rules can change while the node runs.
  */
 export function configurationView(
   settings: Settings,

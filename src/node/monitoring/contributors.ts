@@ -1,6 +1,6 @@
 /**
- * What has the largest part in a figure that is beyond its limit: an alert on a rate names it, or
- * it would only say that something is wrong.
+ * The largest contributor to a metric that exceeds its threshold. An alert on a rate names the
+ * contributor, because otherwise it could only say that something is wrong.
  */
 
 import type {
@@ -16,7 +16,10 @@ import type { Meters } from './meters.ts'
 
 export interface Contributor {
   readonly facts: ContributorFacts
-  /** A part of a sentence: `809 of 812 failures are 'stock.of': …`. Absent: nothing stands out. */
+  /**
+   * A clause for the alert's message, such as `809 of 812 failures are 'stock.of': …`. Absent if
+   * nothing stands out.
+   */
   readonly text?: string
 }
 
@@ -27,15 +30,19 @@ export interface ContributorDeps {
   readonly refusals: Pick<RefusalLedger, 'of'>
   readonly monitor: Pick<UnifiedMonitor, 'metrics'>
   /**
-   * Dead letters of all queues when their number last rose, and when that was seen, Unix seconds.
+   * The total of dead letters in all queues when it last rose, and the time at which that was seen,
+   * in Unix seconds.
    */
   readonly deaths: { total: number; at: number }
 }
 
-/** Less than this share of all failures, or of all time, explains nothing. */
+/**
+ * A contributor needs at least this share of all failures, or of all time spent, to explain an
+ * alert.
+ */
 const SHARE_MIN = 0.5
 
-/** Undefined: the figure consists of no calls, or of none that is known. */
+/** Returns undefined if the metric is not based on calls, or if no contributing call is known. */
 export function contributorTo(metric: AlertMetric, deps: ContributorDeps): Contributor | undefined {
   if (metric === 'error_rate_percent') return mostFailures(deps)
   if (metric === 'avg_latency_ms') return mostTime(deps)
@@ -51,7 +58,8 @@ function mostFailures({
   const reading = monitor.metrics()
   const failuresOf = (system: (typeof MONITORED_SYSTEMS)[number]): number =>
     reading[system]?.failures_last_5_minutes ?? 0
-  // Calls that fail over a link count as calls already.
+  // Federation is excluded, because calls that fail over a link are already counted as RPC
+  // failures.
   const inSystems = MONITORED_SYSTEMS.filter((system) => system !== 'federation').reduce(
     (sum, system) => sum + failuresOf(system),
     0,
@@ -70,10 +78,11 @@ function mostFailures({
   if (largest === undefined) return undefined
   const { any_last_at, failed, function: fun, functions, last_at, reason } = largest
   const total = Math.max(largest.total, inSystems)
-  // With less, the others go on without it.
+  // With a smaller share, the failures of other functions would keep the alert going without this
+  // one.
   const isMost = failed >= SHARE_MIN * total
-  // The ledger knows more of a call that was refused here: who had the function, and what became of
-  // it.
+  // For a call that this node refused, the refusal ledger has more detail: which node had the
+  // function, and what happened to it.
   const [refused] = refusals.of('call', fun)
   const isRefused = refused !== undefined && last_at - refused.last_at < REFUSED_WITHIN_SECONDS
   const why = isRefused ? `refused, ${refused.detail}` : reason
@@ -92,7 +101,8 @@ function mostTime({ meters }: ContributorDeps): Contributor | undefined {
   const slowest = meters.callers.slowest()
   if (slowest === undefined || slowest.share < SHARE_MIN) {
     const last = meters.calls.latest().find(({ duration_ms: ms }) => (ms ?? 0) >= SLOW_MS)
-    // When nothing has been slow for a while, the figure is over.
+    // Reporting the last slow call shows that the problem is over once nothing has been slow for a
+    // while.
     return last && { facts: { last_at: endOf(last) } }
   }
   const { function: fun, mean_ms: ms, share } = slowest
@@ -107,12 +117,15 @@ function mostTime({ meters }: ContributorDeps): Contributor | undefined {
   }
 }
 
-/** Unix seconds. */
+/** Returns when a call ended, in Unix seconds. */
 function endOf({ at, duration_ms: ms }: Pick<CallRow, 'at' | 'duration_ms'>): number {
   return at + (ms ?? 0) / 1000
 }
 
-/** Calls that took long are listed with their times, the last so many. */
+/** The maximum number of recent slow calls whose times are listed. */
 const TIMES_MAX = 20
-/** Both were noted for the same call. */
+/**
+ * A refusal and a failure that were recorded within this time of each other belong to the same
+ * call.
+ */
 const REFUSED_WITHIN_SECONDS = 1

@@ -1,8 +1,8 @@
 /**
- * Profiles of the process for debugging: a CPU profile and a heap snapshot.
+ * Captures CPU profiles and heap snapshots of the process for debugging.
  *
- * One at a time for the whole process, however many nodes run in it: each holds the process up, and
- * two would measure one another.
+ * Only one capture runs at a time in the whole process, however many nodes it contains. Each
+ * capture slows the process down, and two would measure each other.
  */
 import type { Session } from 'node:inspector/promises'
 import type { Readable } from 'node:stream'
@@ -12,7 +12,7 @@ import type { LogScope } from '../../base/index.ts'
 import type { EvidenceViews } from '../../http-api/index.ts'
 import { EvidenceRefusedError } from '../../telemetry/index.ts'
 
-/** What is being taken, and when it began; of the process, not of one node. */
+/** The capture in progress and its start time. This state is shared by all nodes in the process. */
 let taking: { readonly what: string; readonly startedMs: number } | undefined
 
 export function createEvidence(log: LogScope): EvidenceViews {
@@ -53,7 +53,7 @@ export function createEvidence(log: LogScope): EvidenceViews {
   }
 }
 
-/** @throws EvidenceRefusedError */
+/** @throws {EvidenceRefusedError} If another capture is in progress. */
 function claim(what: string): () => void {
   if (taking !== undefined) {
     const seconds = Math.round((performance.now() - taking.startedMs) / 1000)
@@ -72,8 +72,8 @@ function claim(what: string): () => void {
 }
 
 /**
- * A session whose profiler runs.
- * @throws EvidenceRefusedError where the inspector is built out of the runtime
+ * Opens an inspector session and starts its profiler.
+ * @throws {EvidenceRefusedError} If the runtime was built without the inspector.
  */
 async function profiling(): Promise<Session> {
   let session: Session | undefined

@@ -1,6 +1,6 @@
 /**
- * Functions of this node that throw, as the doctor and the lists of functions show them. Errors
- * that blame the caller are left out.
+ * Tracks this node's functions that throw, for the doctor and the function lists. Errors that are
+ * the caller's fault are ignored.
  */
 import type { Clock } from '../../base/index.ts'
 import type { Caller, RegisteredFunction } from '../../rpc/index.ts'
@@ -31,7 +31,10 @@ export function createFunctionFailures(clock: Clock) {
   }
 }
 
-/** Codes from 400 to 499 say so, as in HTTP; an overloaded function wants to be called later. */
+/**
+ * As in HTTP, codes 400 to 499 mean that the caller is at fault. An overload error is not a failure
+ * either, because it only asks the caller to retry later.
+ */
 function isOfCaller(error: unknown): boolean {
   const { code, rpcCode = code } = (error ?? {}) as { code?: unknown; rpcCode?: unknown }
   return (
@@ -40,7 +43,7 @@ function isOfCaller(error: unknown): boolean {
   )
 }
 
-/** The function whose failure this one passes on. */
+/** Returns the name of the called function whose failure this error propagates, if any. */
 function calledFunction(error: unknown): string | undefined {
   if (!(error instanceof RpcError)) return undefined
   const { command } = (error.details ?? {}) as { readonly command?: unknown }

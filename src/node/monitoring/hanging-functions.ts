@@ -1,15 +1,18 @@
 /**
- * Functions of this node whose calls do not end, as the doctor hears of them. Those of the node
- * itself wait for others.
+ * Reports to the doctor the functions on this node whose calls hang. Built-in functions are
+ * excluded, because waiting is normal for them.
  */
 import type { RegisteredFunction } from '../../rpc/index.ts'
 import type { HangingFacts } from '../../telemetry/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 
-/** Requests that are looked at, the oldest first: of a function that hangs, some are among them. */
+/**
+ * The maximum number of open requests examined, oldest first. If a function hangs, some of its
+ * calls will be among them.
+ */
 const REQUESTS_MAX = 10_000
 
-/** Undefined: nothing is measured. */
+/** Returns undefined if the node has no monitoring. */
 export function hangingAmong(
   functions: readonly RegisteredFunction[],
   { declarations, executor, meters }: Pick<NodeHost, 'declarations' | 'executor' | 'meters'>,

@@ -1,6 +1,6 @@
 /**
- * Incidents that alerts have opened at others, over restarts: each is resolved, also if its node
- * was down when its cause ended.
+ * Stores the incidents that alerts have opened in external services, so that they survive restarts.
+ * Each one is resolved eventually, even if its node was down when the cause ended.
  */
 import type { Env } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
@@ -9,7 +9,7 @@ import { REMEMBERED_MS } from './acknowledgements.ts'
 
 const NAMESPACE = 'alerts.incidents'
 
-/** @throws StorageError (by way of the promise) */
+/** Rejects with `StorageError` if the stored incidents cannot be read. */
 export async function keepIncidents(
   { clock, log }: Pick<Env, 'clock' | 'log'>,
   notifier: Pick<Notifier, 'incidents' | 'remember'>,

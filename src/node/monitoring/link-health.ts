@@ -1,4 +1,6 @@
-/** Health of the links to peers, by endpoint: how calls over each fared. */
+/**
+ * The health of the links to peers, per endpoint, based on the outcome of the calls over each link.
+ */
 import type { Clock } from '../../base/index.ts'
 import { transportHealthSnapshot } from '../../telemetry/index.ts'
 import { type ConnectionHealth, EndpointHealth } from '../../transport/index.ts'

@@ -1,6 +1,9 @@
-/** Monitoring is much code, which nodes without it do not load. */
+/** Monitoring is a lot of code, so it is loaded only by nodes that use it. */
 
-/** Loads it before the first node needs it: in virtual time nothing can be read. */
+/**
+ * Loads monitoring ahead of the first node that needs it, because modules cannot be read from disk
+ * under virtual time.
+ */
 export async function loadMonitoring(): Promise<void> {
   await Promise.all([import('./meters.ts'), import('./node-monitoring.ts')])
 }

@@ -1,12 +1,12 @@
 /**
- * Level and debug scopes of the log, as operators change them while the node runs: until it
- * restarts, or for a time.
+ * Lets operators change the log level and debug scopes of a running node, either until the next
+ * restart or temporarily.
  */
 import type { Cancel, Env, LogLevel } from '../../base/index.ts'
 import type { Log, LogSnapshot } from '../../telemetry/index.ts'
 import type { LogStatus } from '../../wire/index.ts'
 
-/** What is left out stays as it is. */
+/** A change to the log settings. Omitted fields keep their values. */
 export interface LogSetting {
   readonly level?: LogLevel | undefined
   readonly debugScopes?: readonly string[] | undefined
@@ -14,11 +14,11 @@ export interface LogSetting {
 
 type Lasting = Pick<LogSnapshot, 'debugScopes' | 'level'>
 
-/** A change for a time, while it holds. */
+/** A temporary change that is in effect. */
 interface Temporary {
-  /** Comes back at the end. */
+  /** The settings that are restored when the change expires. */
   readonly former: Lasting
-  /** Unix seconds. */
+  /** When the change expires, in Unix seconds. */
   readonly until: number
   readonly cancel: Cancel
 }
@@ -33,12 +33,15 @@ export class LogSwitches {
     this.#env = env
   }
 
-  /** When the former state comes back, Unix seconds; null: what holds now lasts. */
+  /**
+   * When the previous settings will be restored, in Unix seconds. Null if no temporary change is in
+   * effect.
+   */
   get until(): number | null {
     return this.#temporary?.until ?? null
   }
 
-  /** What holds once no change for a time does. */
+  /** The settings that apply when no temporary change is in effect. */
   get lasting(): Lasting {
     return this.#temporary?.former ?? this.log.snapshot()
   }
@@ -55,7 +58,10 @@ export class LogSwitches {
     }
   }
 
-  /** Until the node restarts: the end of a change for a time does not touch what is given here. */
+  /**
+   * Changes the settings until the node restarts. The expiry of a temporary change does not revert
+   * the values given here.
+   */
   change(wanted: LogSetting): void {
     if (this.#temporary !== undefined)
       this.#temporary = { ...this.#temporary, former: merged(this.#temporary.former, wanted) }
@@ -63,8 +69,8 @@ export class LogSwitches {
   }
 
   /**
-   * A second change meanwhile takes the place of the first, and ends with the state from before
-   * both.
+   * Changes the settings temporarily. A second temporary change replaces the first, and its expiry
+   * restores the settings from before both.
    */
   changeFor(ms: number, wanted: LogSetting): void {
     const former = this.lasting
@@ -78,8 +84,8 @@ export class LogSwitches {
   }
 
   /**
-   * Ends a change for a time.
-   * @returns false if there is none
+   * Ends a temporary change.
+   * @returns False if there is none.
    */
   restore(): boolean {
     if (this.#temporary === undefined) return false
@@ -90,7 +96,7 @@ export class LogSwitches {
     return true
   }
 
-  /** The node stops: nothing comes back any more. */
+  /** Cancels the pending restore when the node stops. */
   stop(): void {
     this.#temporary?.cancel()
   }
@@ -105,7 +111,7 @@ function merged(former: Lasting, { debugScopes, level }: LogSetting): Lasting {
   return { level: level ?? former.level, debugScopes: debugScopes ?? former.debugScopes }
 }
 
-/** `lines from DEBUG on, and DEBUG lines of cache`. */
+/** Describes the settings, for example `lines from DEBUG on, and DEBUG lines of cache`. */
 export function linesText({ debugScopes, level }: Lasting): string {
   const more = debugScopes.length === 0 ? '' : `, and DEBUG lines of ${debugScopes.join(', ')}`
   return `lines from ${level} on${more}`

@@ -1,7 +1,7 @@
 /**
- * What a node measures from its creation on: requests, publications, the links to peers and what
- * became of calls over them, and the history of all that. The parts of the node report here;
- * telemetry.ts draws conclusions from it.
+ * The measurements that a node takes from its creation on: requests, publications, links to peers,
+ * the outcome of calls over those links, and the history of all these. The node's components report
+ * here, and telemetry.ts evaluates the results.
  */
 import { type Env, SlidingWindow } from '../../base/index.ts'
 import {
@@ -40,15 +40,17 @@ export interface MetersDeps {
   readonly env: Env
   readonly settings: Settings
   /**
-   * Functions that wait for something to come: how long they take says nothing about this node or a
-   * link.
+   * Functions that wait for an event, such as long polls. Their duration says nothing about this
+   * node or a link.
    */
   readonly waitingFunctions: ReadonlySet<string>
   connections(): number
   subscribers(): number
 }
 
-/** Calls that took longer may have been meant to wait. */
+/**
+ * A call of a waiting function that took at least this long is assumed to have waited on purpose.
+ */
 const WAIT_MS = 50
 
 export class Meters implements RequestObserver {
@@ -57,25 +59,25 @@ export class Meters implements RequestObserver {
   readonly linkHealth: LinkHealth
   readonly rpc: SystemMeter
   readonly pubsub: SystemMeter
-  /** Calls that did not go well. */
+  /** Calls that failed or were slow. */
   readonly calls: CallNotes
   /** Requests that failed, here or on another node. */
   readonly failed: FailureCounts
-  /** Requests of the last five minutes that the caller had no right to make. */
+  /** Requests in the last five minutes that the caller was not authorized to make. */
   readonly forbidden: SlidingWindow
   /** Functions of this node that throw. */
   readonly failures: FunctionFailures
-  /** Functions of this node whose calls do not end. */
+  /** Functions of this node whose calls hang. */
   readonly hangs: HangWatch
   /**
-   * Foreign nodes by what the federation policy made of them; undefined where
+   * Counts the federation policy's verdicts on nodes of other clusters. Undefined if
    * `emit_federation_metrics` is off.
    */
   readonly federationDecisions: Record<string, number> | undefined
   readonly #waitingFunctions: ReadonlySet<string>
   readonly #clusterId: Settings['clusterId']
   readonly #callers: Callers
-  /** Passes calls that went well on by the hundred. */
+  /** Accumulates successful calls and records them in batches. */
   readonly #tally: RequestTally<Caller>
 
   constructor({ connections, env, settings, subscribers, waitingFunctions }: MetersDeps) {
@@ -113,19 +115,19 @@ export class Meters implements RequestObserver {
     this.federationDecisions = federationConfig.emitFederationMetrics ? {} : undefined
   }
 
-  /** A command of another node took long here. */
+  /** Records that a command from another node ran slowly on this node. */
   tookLong(fun: string, durationMs: number): void {
     this.calls.noteLong(fun, durationMs)
     this.hangs.took(fun, durationMs)
   }
 
-  /** Who called which function, as of now. */
+  /** Who called which function, including the calls that were still batched. */
   get callers(): Callers {
     this.#tally.settle()
     return this.#callers
   }
 
-  /** One level of a request's commands has finished. */
+  /** Records that one dependency level of a request's commands has finished. */
   level(request: RpcRequest, index: number, level: readonly Command[], durationMs: number): void {
     this.events.report({
       kind: 'dependency_resolved',
@@ -137,7 +139,7 @@ export class Meters implements RequestObserver {
     })
   }
 
-  /** A request was answered, or its caller is gone. */
+  /** Records that a request was answered, or that its caller has disconnected. */
   ended(
     request: RpcRequest,
     durationMs: number,
@@ -170,7 +172,7 @@ export class Meters implements RequestObserver {
     this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
   }
 
-  /** A call over a link to another node has ended. */
+  /** Records the end of a call over a link to another node. */
   callEnded({
     cluster,
     durationMs,
@@ -187,7 +189,7 @@ export class Meters implements RequestObserver {
     this.links.forwarded(hop, hasWaited ? null : durationMs, error === undefined)
     if (!hasWaited) this.linkHealth.used(hop, durationMs, error === undefined)
     const isForeign = cluster !== this.#clusterId
-    // A story that is not kept need not be recorded.
+    // The hop need not be recorded if the request's timeline is not kept.
     if (!isForeign && !this.events.hasRoom() && !this.events.isKept(requestId)) return
     this.events.report({
       kind: 'hop',
@@ -204,8 +206,9 @@ export class Meters implements RequestObserver {
   }
 
   /**
-   * A message was published here: to so many subscribers of this node.
-   * @param nowMs monotonic, when that was done
+   * Records a message that was published on this node and delivered to `deliveries` local
+   * subscribers.
+   * @param nowMs The monotonic time at which publishing finished.
    */
   published(
     topic: string,
@@ -214,12 +217,12 @@ export class Meters implements RequestObserver {
     durationMs: number,
     nowMs: number,
   ): void {
-    // The publication and each of its deliveries.
+    // The publication and each of its deliveries count as one operation each.
     this.pubsub.record(durationMs, true, nowMs, 1 + deliveries)
     this.events.answered(messageId, 'pubsub', topic, durationMs, nowMs)
   }
 
-  /** A request published a message, which {@link published} counts too. */
+  /** Records that a request published a message. {@link published} counts the message too. */
   publishedByRequest(
     requestId: string,
     topic: string,
@@ -237,31 +240,31 @@ export class Meters implements RequestObserver {
     })
   }
 
-  /** A subscription was made or ended, or was not. */
+  /** Records a successful or failed attempt to subscribe or unsubscribe. */
   subscribed(ok: boolean): void {
     this.pubsub.record(null, ok)
   }
 
-  /** The circuit breaker of a link to a peer changed. */
+  /** Records a state change in the circuit breaker of a peer link. */
   breakerChanged(peer: string, state: CircuitState): void {
     this.events.report({ kind: 'circuit_breaker', id: `breaker ${peer}`, endpoint: peer, state })
   }
 
   /**
-   * A node was refused as a peer.
-   * @param verdict of the federation policy, where that was the reason
+   * Records that a node was refused as a peer.
+   * @param verdict The federation policy's verdict, if that was the reason.
    */
   peerRefused(verdict: string | undefined): void {
     if (verdict !== undefined) this.decided(verdict)
   }
 
-  /** A node of another cluster was judged by the federation policy. */
+  /** Records the federation policy's verdict on a node of another cluster. */
   decided(verdict: string): void {
     if (this.federationDecisions !== undefined)
       this.federationDecisions[verdict] = (this.federationDecisions[verdict] ?? 0) + 1
   }
 
-  /** Returns why it failed. */
+  /** Records a failed request and returns the reason for the failure. */
   #noteFailure(...[request, caller, ms, error]: Parameters<CallNotes['note']>): string {
     return error instanceof FailedElsewhere
       ? error.message

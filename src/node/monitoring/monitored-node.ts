@@ -7,9 +7,9 @@ import type { Restart } from '../lifecycle/restart.ts'
 import type { SettingsInForce } from '../lifecycle/settings-in-force.ts'
 import type { WorkerPool } from '../placement/worker-pool.ts'
 
-/** A running node as its monitoring asks it. Everything is read when somebody wants to know. */
+/** The view of a running node that its monitoring uses. All values are read on demand. */
 export interface MonitoredNode {
-  /** Of the software. */
+  /** The software version. */
   readonly version: string
   readonly explain: Explainer
   readonly workers: Pick<WorkerPool, 'hasRoom' | 'snapshot'>
@@ -20,8 +20,11 @@ export interface MonitoredNode {
   snapshot(): NodeSnapshot
   diagnosis(): NodeFacts
   network(): NetworkSnapshot | undefined
-  /** Who may use the monitoring service by a token of his own; undefined: nobody. */
+  /**
+   * Looks up the holder of a personal token for the monitoring service. Undefined if no such tokens
+   * are accepted.
+   */
   readonly findHolder: FindHolder | undefined
-  /** Of its listeners. */
+  /** Returns the endpoints of the node's listeners. */
   endpoints(): EndpointDetails
 }

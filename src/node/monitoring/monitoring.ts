@@ -1,6 +1,6 @@
 /**
- * Monitoring of a running node: measures from the start to the stop, and serves what it knows over
- * HTTP where the node has real sockets.
+ * The monitoring server of a running node. The node takes measurements from start to stop, and
+ * serves them over HTTP if it has real sockets.
  */
 import type { TLSSocket } from 'node:tls'
 import { type Env, hostForUrl } from '../../base/index.ts'
@@ -30,7 +30,10 @@ import { tlsFiles } from '../sessions/listeners.ts'
 
 export type MonitoringServer = ReturnType<typeof createMonitoringServer>
 
-/** @param nodeId whose host stands in for a wildcard, which is no address others could ask */
+/**
+ * @param nodeId The node's id. Its host replaces a wildcard address in the server's URL, because
+ *   others cannot connect to a wildcard.
+ */
 export function createMonitoringServer(
   env: Env,
   settings: Settings,
@@ -49,14 +52,14 @@ export function createMonitoringServer(
   }
 
   return {
-    /** Where it answers; null while it does not listen. */
+    /** The server's URL, or null while it is not listening. */
     get url() {
       if (service === undefined) return null
       const reachable = isWildcardHost(host) ? new URL(nodeId).hostname : hostForUrl(host)
       return `${settings.monitoringTls ? 'https' : 'http'}://${reachable}:${service.port}`
     },
 
-    /** The dashboard and its API once more, for a web server of the program. */
+    /** Mounts another instance of the dashboard and its API on the application's web server. */
     mount(place: MountPlace): Promise<MountedDashboard> {
       const machine = machineViews.get(settings)
       return mountDashboard(place, {
@@ -75,7 +78,7 @@ export function createMonitoringServer(
       })
     },
 
-    /** @throws MonitorListenError */
+    /** Rejects with `MonitorListenError` if the server cannot listen. */
     async start() {
       if (settings.monitoringPort === null) claimed = await claimPort(env.log, 'monitoring')
       const tls = settings.monitoringTls ? await loadHttpsTls(env, tlsFiles(settings)) : undefined
@@ -109,7 +112,8 @@ export function createMonitoringServer(
       }
       service = opening
       if (claimed === undefined) return
-      // Reported once it is really bound: another program may have taken the port that was claimed.
+      // The port is reported only once it is bound, because another process may have taken the port
+      // that was claimed.
       if (opening.port !== claimed) release()
       try {
         await settings.onMonitoringPortAssigned?.(opening.port)

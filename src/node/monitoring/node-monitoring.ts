@@ -1,5 +1,6 @@
 /**
- * Monitoring of a running node: conclusions from what it measures, and the service that shows them.
+ * The monitoring of a running node: the evaluation of its measurements, and the service that shows
+ * the results.
  */
 import type { Cancel } from '../../base/index.ts'
 import {
@@ -31,10 +32,11 @@ import { NodeTelemetry } from './telemetry.ts'
 import { nodeViews } from './views.ts'
 
 /**
- * How long a node that stores nothing waits for others to close the incidents that it opened there.
+ * How long a stopping node without storage waits for external services to close the incidents that
+ * it opened there.
  */
 const RESOLVING_MS = 3_000
-/** As often as a node looks at its problems. */
+/** The same interval at which a node checks its problems. */
 const REVIEW_MS = 5_000
 
 export interface NodeMonitoringDeps {
@@ -53,7 +55,7 @@ export class NodeMonitoring {
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
-  /** Undefined on a modelled machine, which has no HTTP service. */
+  /** Undefined on a simulated machine, which has no HTTP service. */
   readonly #server: MonitoringServer | undefined
   #stops: readonly Cancel[] = []
   #isStored = false
@@ -106,22 +108,22 @@ export class NodeMonitoring {
       )
   }
 
-  /** What other nodes can ask this one. */
+  /** The handlers for the queries that other nodes can send to this node. */
   get answers(): SelfAnswers {
     return this.#management.answers
   }
 
-  /** Where it answers; null while it does not listen. */
+  /** The monitoring URL, or null while the server is not listening. */
   get url(): string | null {
     return this.#server?.url ?? null
   }
 
-  /** Undefined on a modelled machine. */
+  /** Undefined on a simulated machine. */
   get server(): Pick<MonitoringServer, 'mount'> | undefined {
     return this.#server
   }
 
-  /** @throws MonitorListenError */
+  /** Rejects with `MonitorListenError` if the server cannot listen. */
   async start(): Promise<void> {
     const { env, storage } = this.#running.host
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
@@ -134,7 +136,8 @@ export class NodeMonitoring {
       await keepIncidents(env, notifier, opened.keys)
     }
     await this.problems.start(opened)
-    // The problems know by then what is silenced.
+    // This observer is added after that of the problems, so they already know what is silenced when
+    // it runs.
     const review = () => this.#quietAlerts.review()
     this.#stops = [
       ...this.#stops,
@@ -159,7 +162,10 @@ export class NodeMonitoring {
     return silenceOf(thing, this.#silences.running(), (id) => this.#management.clusterOf(id))
   }
 
-  /** With the problem that it is part of, or by what it names itself. */
+  /**
+   * An alert that belongs to a problem is silenced along with that problem. Any other alert is
+   * matched by its own cluster and node.
+   */
   #isSilenced({ alert_id: id, cluster_id: cluster, node_id: node }: AlertHistoryRecord): boolean {
     const problem = this.problems.find(this.problems.problemOf(id) ?? '')
     if (problem !== undefined) return problem.silenced !== undefined
@@ -170,7 +176,7 @@ export class NodeMonitoring {
     )
   }
 
-  /** Without storage nobody could resolve them after this run. */
+  /** Resolves all open incidents. Without storage, no later run would know about them. */
   async #resolveIncidents(): Promise<void> {
     const over = Promise.withResolvers<void>()
     const cancel = this.#running.host.env.timers.after(RESOLVING_MS, over.resolve)

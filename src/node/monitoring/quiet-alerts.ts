@@ -1,9 +1,9 @@
 /**
- * Keeps alerts of planned work from people. Whoever is notified hears of an alert once it is
- * silenced no more, if it lasts.
+ * Suppresses notifications for alerts that planned work causes. If an alert is still firing when
+ * its silence ends, the notification is sent then.
  *
- * While something is silenced, new alerts wait for some seconds: what they come of is known only
- * after the next looks at the fabric.
+ * While any silence is active, new alerts are held for a few seconds, because their cause is known
+ * only after the next checks of the fabric.
  */
 import type { Clock } from '../../base/index.ts'
 import type { AlertEvent, AlertHistoryRecord, Alerts, Notifier } from '../../telemetry/index.ts'
@@ -12,19 +12,19 @@ export interface QuietAlertsDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly alerts: Pick<Alerts, 'live'>
   readonly notifier: Pick<Notifier, 'handle'>
-  /** Whether anything is. */
+  /** Whether any silence is active. */
   isAnySilenced(): boolean
   isSilenced(alert: AlertHistoryRecord): boolean
 }
 
-/** Two looks of a node at its problems. */
+/** Long enough for the node to check its problems twice. */
 const WAIT_MS = 10_000
 
 export class QuietAlerts {
   readonly #deps: QuietAlertsDeps
   /**
-   * Alerts that the notifier does not know, or takes for attended, by their ids: since when,
-   * monotonic ms.
+   * The alerts that the notifier has not seen or believes to be acknowledged. Maps each alert's id
+   * to the monotonic time at which it was held back, in ms.
    */
   readonly #held = new Map<string, number>()
 
@@ -43,7 +43,7 @@ export class QuietAlerts {
     notifier.handle(event)
   }
 
-  /** Called every few seconds, and when something is silenced or no longer is. */
+  /** Called every few seconds, and whenever a silence starts or ends. */
   review(): void {
     const { alerts, clock, isAnySilenced, isSilenced, notifier } = this.#deps
     if (this.#held.size === 0 && !isAnySilenced()) return
@@ -53,7 +53,7 @@ export class QuietAlerts {
       const heldAtMs = this.#held.get(id)
       if (isSilenced(alert)) {
         if (heldAtMs !== undefined) continue
-        // It was sent before: nobody else is to be called.
+        // The alert has already been sent. Acknowledging it prevents further escalation.
         notifier.handle({ type: 'acknowledged', alert })
         this.#held.set(id, clock.monotonic())
       } else if (heldAtMs !== undefined && clock.monotonic() - heldAtMs >= WAIT_MS) {

@@ -1,5 +1,5 @@
 /**
- * What telemetry remembers, and how much of it there is room for: a store beyond its bound would be
+ * Returns the size and the limit of each telemetry store. A store that exceeds its limit indicates
  * a leak.
  */
 import type { StoreFigures } from '../../http-api/index.ts'
@@ -16,7 +16,8 @@ export function telemetryStores({
   return {
     events: { entries: events.events, max: events.events_max },
     upkeep_events: { entries: events.upkeep_events, max: events.upkeep_events_max },
-    // Chains hold those same events, at least one each, and each is a timeline.
+    // Each chain holds at least one of those same events and is one timeline, so the event limit
+    // bounds both.
     chains: { entries: events.chains, max: eventsMax },
     timelines: { entries: events.chains, max: eventsMax },
     running_requests: { entries: events.active, max: events.active_max },

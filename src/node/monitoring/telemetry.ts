@@ -1,6 +1,7 @@
 /**
- * What follows from what a running node measures: one view over all systems and its history, the
- * performance of the cluster, the alerts and who is notified of them. monitoring/views.ts shows it.
+ * Evaluates a running node's measurements. It provides a unified view of all systems and its
+ * history, the cluster's performance, and alerts with their notifications. monitoring/views.ts
+ * presents the results.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { ConnectionEvent } from '../../fabric/index.ts'
@@ -28,35 +29,38 @@ export interface NodeTelemetryDeps {
   readonly running: RunningFabric
   readonly meters: Meters
   readonly probe: ProcessProbe
-  /** Where the console channel of alerts writes a record; false when it was lost. */
+  /** Writes a record for the console alert channel. Returns false if the record was lost. */
   print(record: string): boolean
 }
 
 type LostConnection = Extract<ConnectionEvent, { readonly type: 'connection_lost' }>
 
-/** How often the links to peers are looked at for their status and round trip. */
+/** How often the status and round-trip time of peer links are sampled. */
 const LINK_LOOK_MS = 5_000
 
 /**
- * Operations in five minutes below which their latency and the share that failed say nothing: one
- * slow or mistyped call on a quiet node must not raise an alert.
+ * The minimum number of operations in five minutes for their latency and error rate to be
+ * meaningful. One slow or mistyped call on a quiet node must not raise an alert.
  */
 const JUDGED_OPERATIONS_MIN = 20
 
 /**
- * Records of five seconds until there is a normal throughput to fall below: each looks back a
- * minute, so that the first five of them would be five views of one burst.
+ * How many five-second samples are needed to establish the normal throughput. Each sample covers
+ * the previous minute, so the first five would be five views of the same burst.
  */
 const THROUGHPUT_SAMPLES_MIN = 60
 
-/** The same for failed operations: two of twenty-two are ten percent, and still two. */
+/**
+ * The minimum number of failures for the error rate to be meaningful. Two failures in 22 operations
+ * are about ten percent, but still only two failures.
+ */
 const JUDGED_FAILURES_MIN = 5
 
 /**
- * The measurements as alerts judge them. A figure of too few operations counts as good, so that its
- * alert ends.
- * @param forbidden failures that show a caller without the right: no fault of the node, and any
- *   visitor of a page can cause them
+ * Adjusts the measurements for alerting. A metric based on too few operations counts as healthy, so
+ * that its alert is resolved.
+ * @param forbidden The number of failures due to unauthorized callers. They are not the node's
+ *   fault, and any visitor with a browser can cause them.
  */
 function judged(
   measured: ClusterMeasurements,
@@ -72,7 +76,10 @@ function judged(
   return { ...measured, error_rate_percent: (100 * failures) / operations }
 }
 
-/** Whether the protocol has metrics of a system; others show theirs by their own paths. */
+/**
+ * Whether the monitoring protocol defines metrics for this system. Other systems expose theirs
+ * under their own paths.
+ */
 function isMonitored(name: string): name is Exclude<MonitoredSystem, 'federation'> {
   return name !== 'federation' && (MONITORED_SYSTEMS as readonly string[]).includes(name)
 }
@@ -119,7 +126,7 @@ export class NodeTelemetry {
     )
   }
 
-  /** To a figure of the own cluster. */
+  /** Returns the largest contributor to a metric of this node's cluster. */
   contributorTo(metric: AlertMetric): Contributor | undefined {
     return contributorTo(metric, {
       deaths: this.#deaths,
@@ -129,7 +136,7 @@ export class NodeTelemetry {
     })
   }
 
-  /** @param notify gets each event of an alert, for those who are called */
+  /** @param notify Receives every alert event, in order to notify the people on call. */
   start(notify: AlertSubscriber = (event) => this.notifier.handle(event)): void {
     const { fabric, host, nodeId } = this.#running
     const { events } = this.#meters
@@ -157,7 +164,7 @@ export class NodeTelemetry {
     events.report({ kind: 'system_start', id: nodeId, system: 'rpc' })
   }
 
-  /** The node begins to stop, and can be asked for a moment yet. */
+  /** Called when the node begins to stop. It can still be queried for a moment. */
   stopping(): void {
     this.#meters.events.report({ kind: 'system_stop', id: this.#running.nodeId, system: 'rpc' })
   }
@@ -170,9 +177,7 @@ export class NodeTelemetry {
     this.notifier.stop()
   }
 
-  /**
-   * Links that were open before this observer started, and from now on those that open and close.
-   */
+  /** Tracks the links that are already open, and all links that open or close from now on. */
   #followLinks(): void {
     const { fabric, host } = this.#running
     const { events: connections, sender } = fabric.peers
@@ -205,13 +210,13 @@ export class NodeTelemetry {
     if (isFault) this.#reportDial(id, why)
   }
 
-  /** @param error undefined: it succeeded */
+  /** @param error Undefined if the dial succeeded. */
   #reportDial(id: string, error?: string): void {
     const dial = { kind: 'dial', id, url: id, latencyMs: 0, ok: error === undefined } as const
     this.#meters.events.report(error === undefined ? dial : { ...dial, error })
   }
 
-  /** Notes what peers report of themselves, and how long their answers take. */
+  /** Periodically records the status reports and round-trip times of peers. */
   #watchLinks(): Cancel {
     const { fabric, host } = this.#running
     const { links } = this.#meters
@@ -232,7 +237,7 @@ export class NodeTelemetry {
     })
   }
 
-  /** The way to another cluster is a new one, or is gone. */
+  /** Reports an event whenever the route to another cluster changes or is lost. */
   #followRoutes(): void {
     this.#stops.push(
       this.#running.fabric.routing.routes.observe(({ best, destination, reason }) =>

@@ -1,13 +1,13 @@
 /**
- * An alert for each node that vanished without a goodbye. One that left in good order is none, and
- * one that is back within a moment is none either: restarting the nodes of a fabric one by one,
- * even by force, raises no alert.
+ * Raises an alert for each node that vanished without a goodbye message. A node that left
+ * gracefully or came back quickly raises none, so a rolling restart raises no alerts even if the
+ * nodes are killed.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { Membership } from '../../fabric/index.ts'
 import type { Alerts } from '../../telemetry/index.ts'
 
-/** How long a node must be gone. */
+/** How long a node must be down before the alert is raised. */
 const GONE_MS = 10_000
 const LOOK_MS = 2_000
 
@@ -16,7 +16,7 @@ export interface VanishedPeersDeps {
   readonly membership: Pick<Membership, 'observe' | 'stateOf'>
   readonly alerts: Pick<Alerts, 'raise' | 'clear'>
   clusterOf(nodeId: string): string
-  /** What people call it. */
+  /** Returns the node's display name. */
   nameOf(nodeId: string): string
 }
 
@@ -34,7 +34,7 @@ export function watchVanishedPeers({
   membership,
   nameOf,
 }: VanishedPeersDeps): Cancel {
-  /** Since when, monotonic, and the alert once there is one. */
+  /** For each vanished node, the monotonic time of its failure and its alert, once raised. */
   const gone = new Map<string, VanishedPeer>()
 
   function end(id: string): void {
@@ -48,7 +48,7 @@ export function watchVanishedPeers({
     if (state !== 'failed' || previous === undefined || gone.has(id)) return
     gone.set(id, {
       sinceMs: env.clock.monotonic(),
-      // Nobody may know that any more when the alert is raised.
+      // Look these up now, because they may no longer be known when the alert is raised.
       cluster: clusterOf(id),
       name: nameOf(id),
       alertId: undefined,
@@ -56,7 +56,7 @@ export function watchVanishedPeers({
   })
   const stopLooking = env.timers.every(LOOK_MS, () => {
     for (const [id, peer] of gone) {
-      // One that was forgotten changes no more.
+      // Membership emits no event for a node that it has forgotten, so the state is checked here.
       if (membership.stateOf(id) !== 'failed') end(id)
       else if (peer.alertId === undefined && env.clock.monotonic() - peer.sinceMs >= GONE_MS) {
         const message = `Node ${peer.name} of cluster ${peer.cluster} vanished without a goodbye`

@@ -1,4 +1,4 @@
-/** The node as the monitoring service shows it: each number is read from its source on request. */
+/** The node's views for the monitoring service. Each value is read from its source on request. */
 import type { LogLevel } from '../../base/index.ts'
 import type { MemberState } from '../../fabric/index.ts'
 import type { GraphView, MonitorViews } from '../../http-api/index.ts'
@@ -62,7 +62,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     unified: () => monitor.metrics(),
     clusters: () => clusterHealthMap(links.links(), clusterId, clock.wall(), knownNodes(fabric)),
     connections: () => connectionMetrics(links.links()),
-    // Requests over links are tracked in figures, not one by one.
+    // Requests over links are tracked in aggregate, not individually.
     transport: () => ({ snapshots: linkHealth.snapshots(), correlations: [] }),
     endpoints() {
       const { assignments, last_updated } = node.endpoints()
@@ -176,7 +176,7 @@ function discoveryViews({ policyReport, status }: Discovery): Partial<MonitorVie
   }
 }
 
-/** What Prometheus reads. */
+/** Returns the metrics that Prometheus scrapes. */
 function figuresOf(
   { log, meters, node, running, telemetry }: ViewsDeps,
   startedAt: number,
@@ -231,8 +231,8 @@ function knownNodes({ membership, peers }: Fabric): KnownNode[] {
 }
 
 /**
- * This node, its peers, and who of them is linked to it; of links among others it knows nothing,
- * which matters from two others on.
+ * Returns the graph of this node, its peers and its links to them. Links between other nodes are
+ * unknown, so the graph is partial once there are two or more peers.
  */
 function graphOf({ meters, running, telemetry }: ViewsDeps): GraphView {
   const { fabric, host, nodeId } = running
@@ -280,7 +280,7 @@ function statusOf(successRate: number): HealthStatus {
   return successRate > 0 ? 'degraded' : 'unavailable'
 }
 
-/** Of a node to which there is no link nothing is measured: what failure detection holds of it. */
+/** Nothing is measured for a node without a link, so its status comes from failure detection. */
 const STATUS_OF_UNLINKED: Readonly<Record<MemberState | 'joining', HealthStatus>> = {
   joining: 'healthy',
   alive: 'healthy',
@@ -302,7 +302,7 @@ function placed(
   }
 }
 
-/** For the record of changes. */
+/** Describes a change of the log settings for the audit log. */
 function logRecord({ debugScopes, level }: LogSwitches['lasting'], { log }: LogSwitches) {
   const earlier = debugScopes.flatMap((scope) => ['--scope', scope])
   const options = earlier.length === 0 ? ['--no-scope'] : earlier

@@ -1,35 +1,41 @@
 /**
- * The doctor's rules for storage: a damaged file, a node with little or no room for messages, and a
- * database that is away.
+ * The doctor's rules for storage. They report a damaged file, a node with little or no space for
+ * messages, and an unreachable database.
  */
 import type { FactsOf } from '../../telemetry/index.ts'
 import { commands, doctorOf, type Examination, factsOf, rule } from '../../telemetry/index.ts'
 
 const { flag, number, optional, record, text, time } = factsOf
 
-/** The storage of a node on disk. */
+/** A node's on-disk storage. */
 const storageFacts = record({
   path: text,
-  /** In use. */
+  /** The number of bytes in use. */
   bytes: number,
-  /** The free space of the disk considered. */
+  /** The most bytes that the storage can hold, taking the disk's free space into account. */
   bytes_max: number,
-  /** Absent: from a node of an older version. The node leaves free what it is to keep free. */
+  /**
+   * Absent for nodes of an older version. `kept_free_bytes` is the space that the node leaves
+   * unused on the disk.
+   */
   disk: optional(record({ bytes: number, free_bytes: number, kept_free_bytes: number })),
-  /** The node met damage while it ran. Absent: it did not, or is of an older version. */
+  /**
+   * True if the node found corruption while running. Absent if it did not, or if it runs an older
+   * version.
+   */
   is_damaged: optional(flag),
   /**
-   * Since when it has been full without a break. Absent: it is not, or the node is of an older
-   * version.
+   * Since when the storage has been continuously full. Absent if it is not full, or if the node
+   * runs an older version.
    */
   full_since: optional(time),
 })
 export type StorageFacts = FactsOf<typeof storageFacts>
 
 const facts = record({
-  /** Absent: the node keeps nothing on disk. */
+  /** Absent if the node stores nothing on disk. */
   storage: optional(storageFacts),
-  /** Absent: the node can write to its PostgreSQL, or has none. */
+  /** Absent if the node can write to its PostgreSQL database, or does not use one. */
   database_outage: optional(record({ place: text, error: text })),
 })
 export type StorageNodeFacts = FactsOf<typeof facts>
@@ -44,7 +50,10 @@ const storagesIn = ({ nodes }: Examination<StorageNodeFacts>): NodeStorageFacts[
     storage === undefined ? [] : [{ ...storage, node }],
   )
 
-/** The file may have room inside, and yet take nothing that is larger. */
+/**
+ * On a full disk, the file may still have free space inside, but it cannot grow to take anything
+ * larger.
+ */
 function isDiskFull({ disk }: StorageFacts): boolean {
   return disk !== undefined && disk.free_bytes <= disk.kept_free_bytes
 }
@@ -66,7 +75,8 @@ function fullRemedy(storage: StorageFacts): string {
   const { bytes, bytes_max: max, disk, path } = storage
   if (disk !== undefined && disk.bytes <= disk.kept_free_bytes)
     return `Move ${path} to a larger disk: this one is smaller than what nodes leave free.`
-  // On a full disk, the limit is the size of the file, which stays when messages are consumed.
+  // On a full disk, the limit equals the size of the file, which does not shrink when messages are
+  // consumed.
   const fileBytes = isDiskFull(storage) ? max : bytes
   if (disk !== undefined && fileBytes < (disk.bytes - disk.free_bytes) / 2)
     return `Free space on the disk of ${path}: most of it is taken by other files.`
@@ -100,7 +110,7 @@ export const storageDoctor = doctorOf(facts, [
         .map((storage) => ({ ...storage, isFull: isStorageFull(storage) })),
     severity: ({ isFull }) => (isFull ? 'critical' : 'warning'),
     subject: ({ path }) => path,
-    // A disk that was free in between is full anew.
+    // A disk that had free space in between counts as newly full.
     since: ({ full_since: since }) => since,
     summary: (storage) =>
       storage.isFull
@@ -113,7 +123,7 @@ export const storageDoctor = doctorOf(facts, [
     command: ({ path }) => commands.storageInfo(path),
     machine: ({ node }) => node,
     nodes: ({ node }) => [node],
-    // Who sends to its queues gets errors.
+    // A full storage also explains the errors that producers get from the node's queues.
     causes: ({ isFull, node }) => (isFull ? [`storage:${node}`] : undefined),
   }),
   rule({

@@ -1,4 +1,4 @@
-/** Where a node keeps its state, as its settings say. */
+/** The storage in which a node keeps its state, as configured by its settings. */
 import type { NodeStorage } from '../../storage/index.ts'
 import type { Machine } from '../runtime/machine.ts'
 import type { StorageSettings } from './storage-directory.ts'
@@ -7,14 +7,16 @@ export type StoragePlace = ReturnType<typeof createNodeStorage>
 
 let loaded: typeof import('./open-storage.ts') | undefined
 
-/** Loads the code of storages, if these settings ask for one. Their node is created after it. */
+/**
+ * Loads the storage code if the settings configure a storage. Call this before creating the node.
+ */
 export async function loadStorage({ persistenceConfig }: StorageSettings): Promise<void> {
   if (persistenceConfig !== null) loaded ??= await import('./open-storage.ts')
 }
 
 /**
- * @param machine undefined: the real one
- * @param beforeOpen may block until another process has given up the storage
+ * @param machine A simulated machine, or undefined to use the real one.
+ * @param beforeOpen May block until another process has released the storage.
  */
 export function createNodeStorage(
   settings: StorageSettings,
@@ -30,12 +32,12 @@ export function createNodeStorage(
   }
 
   return {
-    /** Opened when somebody needs it first; undefined: the settings ask for none. */
+    /** Opens the storage on first use. Returns undefined if none is configured. */
     open() {
       storage ??= opened()
       return storage
     },
-    /** After everybody who writes. */
+    /** Call this only after all writers have stopped. */
     async close() {
       await storage?.close()
     },

@@ -1,5 +1,6 @@
 /**
- * Opens the storage that the settings of a node name. Most nodes have none, and do not load this.
+ * Opens the storage that a node's settings configure. Most nodes have none and never load this
+ * file.
  */
 import {
   type NodeStorage,

@@ -13,28 +13,29 @@ import { isStorageFull, type StorageFacts, type StorageNodeFacts } from './docto
 import { storageDirectory } from './storage-directory.ts'
 
 export interface Persistence {
-  /** For `GET /metrics/persistence`. */
+  /** Returns the response for `GET /metrics/persistence`. */
   status(): PersistenceStatus
 }
 
 type Counts = Readonly<Partial<Record<CatalogKind, number>>>
 
 export interface PersistenceSnapshot {
-  /** Unix seconds. */
+  /** When the catalog was last saved, in Unix seconds. */
   readonly saved_at: number | null
   readonly restored_at: number | null
-  /** Entries of other nodes, by kind. */
+  /** The number of saved entries of other nodes, by kind. */
   readonly saved: Counts
   readonly restored: Counts
 }
 
-/** Names of a Python node, whose snapshots are read as well. */
+/** These names match the Python implementation, so that its snapshots can be read too. */
 const NAMESPACE = 'mpreg:fabric'
 const CATALOG_KEY = 'fabric.catalog.snapshot'
 const SAVE_MS = 60_000
 /**
- * Entries are renewed in quiet hours without a change. What is stored must not be older than the
- * part of their life that a restart takes.
+ * The maximum age of the saved catalog, as a fraction of the TTL. Entries are renewed even when
+ * nothing changes, so the catalog is saved again at this age. The rest of the TTL must cover a
+ * restart.
  */
 const AGE_SHARE_MAX = 0.5
 const MEASURE_MS = 2_000
@@ -50,12 +51,15 @@ export function createPersistence({
   const { persistenceConfig: config } = settings
   let snapshot: PersistenceSnapshot = { saved_at: null, restored_at: null, saved: {}, restored: {} }
   let fabric: FabricHost | undefined
-  /** As an earlier run left it; undefined: there is none, or it was restored. */
+  /**
+   * The catalog that an earlier run saved. Undefined if there is none, or once it has been
+   * restored.
+   */
   let savedCatalog: string | undefined
   let savedGeneration: number | undefined
   let savedAtMs = Number.NEGATIVE_INFINITY
   let topics: BacklogStore | undefined
-  /** As of the last look that succeeded. */
+  /** The result of the last successful measurement. */
   let usage: StorageFacts | undefined
   const cancels: (() => void)[] = []
 
@@ -128,7 +132,7 @@ export function createPersistence({
         timers.every(MEASURE_MS, () => void measure()),
       )
     },
-    // While the others are still known.
+    // Saves the catalog while it still contains the other nodes.
     drain() {
       for (const cancel of cancels.splice(0)) cancel()
       void save(true)
@@ -145,7 +149,10 @@ function logOpened(log: LogScope, storage: NodeStorage, mode: string | undefined
   for (const { level, text } of storage.remarks) log[level](text)
 }
 
-/** The entries of other nodes: what a node itself offers it knows better after its start. */
+/**
+ * Keeps only the entries of other nodes. After a restart, the node knows its own offers better than
+ * the snapshot does.
+ */
 function withoutNode(snapshot: CatalogSnapshot, nodeId: string): CatalogSnapshot {
   const others = Object.entries(snapshot).map(([kind, entries]) => [
     kind,
@@ -155,9 +162,9 @@ function withoutNode(snapshot: CatalogSnapshot, nodeId: string): CatalogSnapshot
 }
 
 /**
- * How full the storage is. Undefined: it has no file, or can not say.
- * @param fullSince it was full the last time.
- * @param now Unix seconds
+ * Measures how full the storage is. Returns undefined if it has no file or cannot be measured.
+ * @param fullSince Since when the storage has been full, if it was full at the last measurement.
+ * @param now The current time in Unix seconds.
  */
 async function usageOf(
   storage: NodeStorage | undefined,
@@ -182,7 +189,7 @@ async function usageOf(
     }
     return isStorageFull(measured) ? { ...measured, full_since: fullSince ?? now } : measured
   } catch {
-    // Calls that need the storage report what is wrong with it.
+    // The error is not logged here, because calls that need the storage report it.
     return undefined
   }
 }
@@ -226,7 +233,7 @@ function statusOf(
   }
 }
 
-/** For people; empty: in memory. */
+/** Returns the storage's location for display, or an empty string if it is in memory. */
 function placeOf(storage: NodeStorage | undefined): string {
   if (storage === undefined) return ''
   return 'shared' in storage ? storage.place : (storage.path ?? '')
@@ -238,7 +245,7 @@ function countsText(counts: Counts): string {
     .join(' ')
 }
 
-/** Where route keys are kept; null: nowhere. */
+/** Returns the store for route keys, or null if the node has no storage. */
 export function routeKeyStore(storage: StateStorage | undefined): KeySnapshotStore | null {
   if (storage === undefined) return null
   return {

@@ -3,7 +3,7 @@ import { nodeDirectory } from '../../storage/index.ts'
 
 export type StorageSettings = Pick<Settings, 'clusterId' | 'name' | 'persistenceConfig'>
 
-/** Where a node keeps its state, unless it is in a database of others. */
+/** Returns the directory in which a node keeps its state, unless it uses an external database. */
 export function storageDirectory({ clusterId, name, persistenceConfig }: StorageSettings): string {
   return persistenceConfig?.dataDir ?? nodeDirectory(clusterId, name)
 }

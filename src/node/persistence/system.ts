@@ -1,4 +1,4 @@
-/** What a node keeps over a restart, as a system. */
+/** The system for the state that a node keeps across restarts. */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { storageDoctor } from './doctor.ts'
 import type { Persistence, PersistenceSnapshot } from './running-persistence.ts'

@@ -1,6 +1,6 @@
 /**
- * Where the calls of this node run, once it knows other nodes. Until it has joined the fabric, they
- * run here.
+ * Decides where this node's calls run once it knows other nodes. Until the node has joined the
+ * fabric, all calls run locally.
  */
 import { type LogScope, printable } from '../../base/index.ts'
 import type { Catalog, Dialing, Sync } from '../../fabric/index.ts'
@@ -16,7 +16,7 @@ import type {
 import { type RefusalSources, recordNotFound } from './recorded-refusals.ts'
 import type { RemovedFunctions } from './removed-functions.ts'
 
-/** The parts that know the functions of other nodes. */
+/** The components that know the functions of other nodes. */
 export interface FabricFunctions {
   readonly placements: Placements
   readonly catalog: Pick<Catalog, 'functionsNamed'>
@@ -37,7 +37,7 @@ export class FabricPlacement implements RemotePlacement {
     this.#log = log.scope('fabric.router')
   }
 
-  /** Undefined before the node has joined. */
+  /** Undefined until the node has joined the fabric. */
   get fabric(): FabricFunctions | undefined {
     return this.#fabric
   }

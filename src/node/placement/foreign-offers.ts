@@ -1,7 +1,8 @@
 /**
- * Functions and queues of clusters that this node does not allow. The catalog keeps them out; a
- * request for one is answered with that reason instead of "not found". They are not recorded as
- * refusals: a neighbour passes all of them on, and they would fill the record.
+ * Remembers the functions and queues of clusters that this node does not allow. The catalog rejects
+ * these entries, and a request for one is answered with that reason instead of "not found". They
+ * are not recorded as refusals, because a neighbour forwards all of them and they would flood the
+ * refusal ledger.
  */
 
 import { type Clock, copiedText } from '../../base/index.ts'
@@ -11,18 +12,24 @@ import type { ForeignOffer, ForeignOffers } from '../../systems/contract/index.t
 import type { FunctionEntry, QueueEntry } from '../../wire/index.ts'
 import { unfitCandidate } from '../diagnosis/unfit-candidate.ts'
 
-/** The same, with where they come from. */
+/** `ForeignOffers` plus the method that records them. */
 export interface ForeignOfferBook extends ForeignOffers {
-  /** An entry was kept out since its cluster is not allowed, or the removal of one. */
+  /**
+   * Records an entry, or the removal of an entry, that was rejected because its cluster is not
+   * allowed.
+   */
   note(kind: CatalogKind, subject: CatalogEntry | CatalogKey): void
 }
 
-/** Names remembered; the one heard of longest ago is forgotten first. */
+/** The maximum number of names remembered. The least recently announced name is dropped first. */
 const NAMES_MAX = 10_000
 const CLUSTERS_PER_NAME_MAX = 8
-/** Longer names and ids are not kept. */
+/** Names and ids longer than this are not remembered. */
 const TEXT_MAX = 300
-/** What is kept out is heard of again once in its life, at the latest a moment after. */
+/**
+ * How many catalog TTLs an offer is remembered for. A rejected entry is announced again once per
+ * TTL, or at worst slightly later.
+ */
 const LIVES_KEPT = 2
 
 export function createForeignOffers(
@@ -107,7 +114,7 @@ export function createForeignOffers(
   }
 }
 
-/** A copy: the map keeps it. */
+/** The key is copied, because the map retains it. */
 function keyOf(kind: string, name: string): string {
   return copiedText(`${kind}\n${name}`)
 }

@@ -1,24 +1,26 @@
-/** Finds the way to other nodes: the neighbour that a message goes to next, or a new link. */
+/**
+ * Finds the route to other nodes: either the neighbour that a message goes to next, or a new link.
+ */
 import type { Env } from '../../base/index.ts'
 import type { DialContext } from '../../fabric/index.ts'
 import type { Fabric } from '../wiring/fabric.ts'
 
 interface FailedDial {
-  /** Monotonic ms. */
+  /** When the dial failed, on the monotonic clock. */
   readonly atMs: number
-  /** The neighbour that led there instead. */
+  /** The neighbour through which the node was reached instead. */
   hop: string | undefined
 }
 
 /**
- * A node that could not be dialed is not dialed again within this time if a neighbour leads there,
- * ms.
+ * After a failed dial, a node is not dialed again for this long if it can be reached through a
+ * neighbour.
  */
 const RETRY_MS = 1_000
 const FAILED_DIALS_MAX = 10_000
 /**
- * Nodes without this extension pass on only what they have a system for, or what the Python
- * implementation knows.
+ * Nodes without this extension forward only messages for which they have a system, or which the
+ * Python implementation knows.
  */
 const PASSES_ON = 'status/1'
 
@@ -26,9 +28,9 @@ export class NextHops {
   readonly #env: Pick<Env, 'clock'>
   readonly #fabric: Fabric
   readonly #clusterId: string
-  /** The last dial on demand of each node, where it failed. */
+  /** The nodes whose last on-demand dial failed. */
   readonly #failedDials = new Map<string, FailedDial>()
-  /** Nodes that are dialed for later messages. */
+  /** Nodes that are being dialed so that later messages can go to them directly. */
   readonly #sought = new Set<string>()
 
   constructor(env: Pick<Env, 'clock'>, fabric: Fabric, clusterId: string) {
@@ -38,9 +40,9 @@ export class NextHops {
   }
 
   /**
-   * The next node on the way to `target`, which is no neighbour; undefined: there is none. Another
-   * cluster is reached by the routing plan. Within the own cluster, the target decides at which
-   * neighbour the search begins, so that detours spread.
+   * Returns the next hop towards `target`, which is not a neighbour, or undefined if there is none.
+   * Another cluster is reached through the routing plan. Within this cluster, the target's id
+   * selects the neighbour, so that detours are spread over the neighbours.
    */
   find(
     target: string,
@@ -52,7 +54,8 @@ export class NextHops {
       const plan = routing.plan({ targetCluster: cluster, visitedNodes: visited })
       return plan.next_peer_url ?? undefined
     }
-    // A leaf does not know the nodes of other clusters, such as one that waits for an answer.
+    // A leaf does not know the nodes of other clusters, such as one that is waiting for a reply, so
+    // it sends to a hub.
     const hub = cluster === undefined ? hubs?.uplinkFor(visited) : undefined
     if (hub !== undefined) return hub
     const near = peers.sender
@@ -67,8 +70,8 @@ export class NextHops {
   }
 
   /**
-   * Dials a node, and waits for the link. If the last dial failed and a neighbour leads there, it
-   * resolves with false at once; the dial goes on.
+   * Dials a node and waits for the link. If the previous dial failed and the node can be reached
+   * through a neighbour, this resolves with false immediately while the dial continues.
    */
   async connect(id: string, context: DialContext): Promise<boolean> {
     const { dialing, nodeId, peers } = this.#fabric
@@ -85,9 +88,9 @@ export class NextHops {
   }
 
   /**
-   * {@link find} for a message, which also dials its target where that is of this cluster. In a
-   * large cluster few nodes are linked with each other, and a message can run out of hops before it
-   * meets one that is linked with its target: the next one goes there directly.
+   * Like {@link find}, but also dials the target if it is in this cluster. In a large cluster few
+   * nodes are linked directly, and a message can run out of hops before it reaches a node that is
+   * linked to its target. After the dial, the next message goes there directly.
    */
   towards(target: string, visited: readonly string[], cluster?: string): string | undefined {
     const hop = this.find(target, visited, cluster)
@@ -96,8 +99,8 @@ export class NextHops {
   }
 
   /**
-   * The neighbour to use instead of dialing a node, for a while after a dial has failed; undefined:
-   * dial it.
+   * For a short time after a failed dial, returns the neighbour to use instead of dialing again.
+   * Returns undefined if the node should be dialed.
    */
   detour(id: string): string | undefined {
     const failed = this.#failedDials.get(id)
@@ -108,12 +111,12 @@ export class NextHops {
     return failed.hop
   }
 
-  /** A link to the node was made, whoever dialed. */
+  /** Called when a link to the node is established, whichever side dialed. */
   onConnected(id: string): void {
     this.#failedDials.delete(id)
   }
 
-  /** Nodes of this cluster and implementation that are linked and alive. */
+  /** Returns the linked, live nodes of this cluster that run this implementation. */
   siblings(): readonly string[] {
     return this.#fabric.peers.sender.connectedWith('sync/1').filter((id) => this.#isNear(id))
   }
@@ -131,7 +134,10 @@ export class NextHops {
     void this.connect(id, 'cluster_get_or_open').finally(() => this.#sought.delete(id))
   }
 
-  /** Not through other clusters: they neither see nor carry traffic within this one. */
+  /**
+   * Only peers in this cluster qualify, because other clusters must neither see nor carry its
+   * internal traffic.
+   */
   #isNear(peer: string): boolean {
     const links = this.#fabric.peers.sender
     return (

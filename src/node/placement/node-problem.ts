@@ -1,4 +1,7 @@
-/** Why a node that is announced is no candidate for anything now. */
+/**
+ * Returns why an announced node is currently not a candidate for any work, or undefined if it is
+ * one.
+ */
 import type { ExplainedReason } from '../../telemetry/index.ts'
 import type { Fabric } from '../wiring/fabric.ts'
 
@@ -13,8 +16,8 @@ export function nodeProblem(
     return { code: `node_${state}`, text: `its node has ${state}` }
   if (peers.sender.isConnected(id) || peers.statusOf(id)?.status !== 'disconnected')
     return undefined
-  // A node that is not suspected, and whose record lives, is a neighbour of some node, if not of
-  // this one: there is a way to it.
+  // A node that is not suspected and whose record is still live must be linked to some node, even
+  // if not to this one, so it is reachable.
   if (state !== 'suspect' && catalog.isVersioned(id)) return undefined
   return { code: 'node_disconnected', text: 'its node is disconnected' }
 }

@@ -1,7 +1,7 @@
 /**
- * What a caller is told about a function that no known node can run: no more than it may discover.
- * In a namespace that is hidden from the caller, the answer does not show whether there is such a
- * function.
+ * Explains to a caller why no known node can run a function, without revealing more than the caller
+ * may discover. For a namespace that is hidden from the caller, the answer does not show whether
+ * the function exists.
  */
 
 import {
@@ -71,7 +71,7 @@ export function createNotFoundReasons({
   }
 }
 
-/** @param namespace of the rule that covers the name */
+/** @param namespace The namespace of the rule that covers the name. */
 function ruleText(reason: string, namespace: string | undefined): string {
   if (reason !== 'namespace_denied') return 'by federation_config.security_policy'
   return namespace === undefined

@@ -1,6 +1,6 @@
 /**
- * Why no function was found for a command: reads the reasons from the refusal ledger, and records
- * new ones there.
+ * Tracks why no function was found for a command. It reads the reasons from the refusal ledger and
+ * records new ones there.
  */
 
 import type { NamespacePolicy } from '../../authorization/index.ts'
@@ -16,15 +16,15 @@ import type { RemovedFunctions } from './removed-functions.ts'
 
 export interface RefusalSources {
   readonly refusals: RefusalLedger
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   readonly removed: RemovedFunctions | undefined
   readonly policy: NamespacePolicy
   readonly foreign: ForeignOffers
 }
 
 /**
- * Why a function that is not in the catalog was not let in, latest first; none if it was let in
- * since and has gone.
+ * Returns the reasons why a function was rejected from the catalog, newest first. The list is empty
+ * if the function was later admitted and has since been removed.
  */
 export function refusalsAtCatalog(
   name: string,
@@ -41,8 +41,8 @@ export function refusalsAtCatalog(
 }
 
 /**
- * Whether the rules in force keep the name out for some cluster: refusals of the past say nothing
- * once they are others.
+ * Whether the current rules reject the name for at least one cluster. Past refusals are irrelevant
+ * once the rules have changed.
  */
 function mayBeDenied(policy: NamespacePolicy, name: string): boolean {
   const rule = policy.ruleFor(name)
@@ -50,8 +50,8 @@ function mayBeDenied(policy: NamespacePolicy, name: string): boolean {
 }
 
 /**
- * Records a command for which there was no function, with the reason against the candidate that
- * came nearest.
+ * Records a command for which no function was found, with the reason why the closest candidate did
+ * not qualify.
  */
 export function recordNotFound(
   { candidates, fun, summary }: NotFoundExplanation,
@@ -109,7 +109,7 @@ export function wantedBy({
   }
 }
 
-/** What became of the endpoint, in words. */
+/** Describes, for each cause of removal, what happened to the node that offered the function. */
 export const HOW_REMOVED: Readonly<Record<string, string>> = {
   departure: 'which said goodbye',
   expiry: 'which was not heard of any more',

@@ -1,6 +1,6 @@
 /**
- * Calls, publications and messages of systems between this node and others. Made once the node has
- * joined the fabric.
+ * Carries calls, publications and system messages between this node and others. It is created once
+ * the node has joined the fabric.
  */
 import { MessageRouter, nextHeaders, originHeaders, type PeerSender } from '../../fabric/index.ts'
 import { PubsubForwarding } from '../../pubsub/index.ts'
@@ -19,23 +19,23 @@ import { nodeProblem } from './node-problem.ts'
 export type RemoteCallsSnapshot = ReturnType<RemoteCalls['snapshot']>
 
 /**
- * Added to the load of nodes in an avoided cluster: other nodes are preferred until they have so
- * many clients more.
+ * A penalty added to the load of nodes in an avoided cluster. Other nodes are preferred until they
+ * have this many more clients.
  */
 const AVOIDED_LOAD = 500
 
 export class RemoteCalls {
   readonly links: PeerSender
-  /** What other clusters may do here. */
+  /** Decides what other clusters may do on this node. */
   readonly admission: Admission
   readonly hops: NextHops
   readonly placements: Placements
   readonly forwarder: Forwarder
   readonly pubsub: PubsubForwarding
-  /** For the messages of systems. */
+  /** Routes the messages of systems. */
   readonly router: MessageRouter
   readonly callNode: CallNode
-  /** What this node leaves to its hubs; undefined: it uses none. */
+  /** The work that this node delegates to its hubs. Undefined if it uses no hubs. */
   readonly hubs: HubCalls | undefined
   readonly #host: NodeHost
   readonly #fabric: Fabric
@@ -82,17 +82,20 @@ export class RemoteCalls {
     ]
   }
 
-  /** Whether this node exchanges anything with a cluster. */
+  /** Whether the federation policy lets this node exchange anything with a cluster. */
   allowsCluster(clusterId: string): boolean {
     return this.#fabric.peers.federationAllows(clusterId).allowed
   }
 
-  /** The same for messages that this node sends or passes on. */
+  /** Whether this node may send or forward messages to a cluster. */
   routesTo(clusterId: string): boolean {
     return this.#host.settings.fabricRoutingEnabled && this.allowsCluster(clusterId)
   }
 
-  /** Whether functions of a cluster are called only where no other has them. */
+  /**
+   * Marks a cluster as avoided, or clears the mark. Functions in an avoided cluster are called only
+   * as a last resort.
+   */
   avoid(clusterId: string, isAvoided: boolean): void {
     if (isAvoided) this.#avoidedClusters.add(clusterId)
     else this.#avoidedClusters.delete(clusterId)
@@ -102,9 +105,9 @@ export class RemoteCalls {
     return {
       rpc: this.forwarder.snapshot(),
       pubsub: this.pubsub.snapshot(),
-      /** Messages of systems. */
+      /** The counters for the messages of systems. */
       messages: this.router.snapshot(),
-      /** Requests and messages of other clusters that were not served, by reason. */
+      /** The number of requests and messages from other clusters that were refused, by reason. */
       refused: this.admission.snapshot(),
     }
   }
@@ -219,8 +222,8 @@ export class RemoteCalls {
         },
         nextHop: (target, headers) =>
           this.hops.find(target.nodeId, headers.routing_path, target.clusterId),
-        // To another cluster a copy goes by the plan: there is one for all its subscribers, and one
-        // link may serve them.
+        // Only nodes of this cluster are dialed. Another cluster gets a single copy for all its
+        // subscribers, which follows the routing plan, so one link can serve them all.
         connect: (id) => this.hops.connect(id, 'cluster_get_or_open'),
         connectsTo: (cluster) => cluster === settings.clusterId,
         allowsCluster: (cluster) => this.routesTo(cluster),

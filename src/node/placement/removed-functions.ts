@@ -1,6 +1,6 @@
 /**
- * Remembers functions that no node offers any more: who offered them last, and since when they are
- * gone.
+ * Remembers functions that no node offers any more: which node offered them last, and when they
+ * were removed.
  */
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { Catalog, CatalogChange, ChangeSource } from '../../fabric/index.ts'
@@ -10,16 +10,16 @@ export interface RemovedFunction {
   readonly version: string
   readonly node_id: string
   readonly cluster_id: string
-  /** Unix seconds. */
+  /** When the function was removed, in Unix seconds. */
   readonly at: number
   /**
-   * `departure`: its node said goodbye. `expiry`: its node was not heard of any more. Else its node
-   * took it back.
+   * `departure` means that the function's node left gracefully, and `expiry` that the node stopped
+   * renewing the entry. Otherwise the node withdrew the function.
    */
   readonly how: ChangeSource['kind']
 }
 
-/** Names remembered; the one removed first is forgotten first. */
+/** The maximum number of names remembered. The name that was removed first is dropped first. */
 const NAMES_MAX = 1_000
 
 export class RemovedFunctions {
@@ -34,7 +34,10 @@ export class RemovedFunctions {
     this.stop = catalog.observe((change) => this.#note(change))
   }
 
-  /** The last endpoint of a name, if none is left. */
+  /**
+   * Returns the last endpoint that was removed for a name, or undefined if the name still has
+   * endpoints.
+   */
   lastOf(name: string): RemovedFunction | undefined {
     return this.#catalog.functionsNamed(name).length > 0 ? undefined : this.#removed.get(name)
   }

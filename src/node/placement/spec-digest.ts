@@ -1,4 +1,7 @@
-/** The digest of a function's specification, which every implementation computes. */
+/**
+ * Returns the digest of a function's specification, which every implementation computes in the same
+ * way.
+ */
 import { createHash } from 'node:crypto'
 import type { RpcSpec } from '../../rpc/index.ts'
 import { canonicalJson } from '../../wire/index.ts'

@@ -1,14 +1,14 @@
-/** The file that worker threads start with. */
+/** Locates the entry file of worker threads. */
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { RegistrationError } from '../../rpc/index.ts'
 
 /**
- * @throws RegistrationError in a bundle: a thread starts from a file, and a bundle has none beside
- *   it
+ * @throws {RegistrationError} If the package was bundled. A thread must start from a file, and a
+ *   bundle does not have that file next to it.
  */
 export function workerFile(): string {
-  // Bundles in CommonJS have no URL at all.
+  // `import.meta.url` is undefined in CommonJS bundles.
   const url = import.meta.url as string | undefined
   const file =
     url && fileURLToPath(new URL(url.endsWith('.ts') ? './worker.ts' : './worker.js', url))

@@ -1,8 +1,8 @@
 /**
- * CPU-bound functions, run in worker threads so that they do not block the event loop.
+ * Runs CPU-bound functions in worker threads so that they do not block the event loop.
  *
  * A worker imports the user's module once and calls one of its exports for each call. The pool
- * starts with the first call, never before: a node without such functions has no threads.
+ * starts on the first call, so a node without such functions has no threads.
  */
 import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
@@ -13,21 +13,24 @@ import type { WorkerFailure, WorkerOutcome, WorkerTask } from './worker.ts'
 import { workerFile } from './worker-file.ts'
 
 /**
- * Where a function lives that runs in a worker: an exported function of a module. Arguments and
- * result are copied between threads.
+ * Identifies a function that runs in a worker thread by its module and export name. Arguments and
+ * results are copied between threads.
  */
 export interface WorkerFunction {
-  /** File path, or `file:` URL, of an ES module. */
+  /** The file path or `file:` URL of an ES module. */
   readonly module: string | URL
   readonly export: string
 }
 
 export interface WorkerPoolOptions {
-  /** Null: one fewer than the machine has cores, at least one. 0: no threads, every call fails. */
+  /**
+   * The maximum number of threads. Null means one fewer than the number of cores, but at least one.
+   * With 0 there are no threads and every call fails.
+   */
   readonly threadsMax: number | null
-  /** Calls that may wait for a thread. */
+  /** The maximum number of calls that may wait for a thread. */
   readonly queueMax: number
-  /** Default: none. */
+  /** By default, nothing is logged. */
   readonly log?: LogScope
 }
 
@@ -46,7 +49,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
   let started: Pool | undefined
   const log = (options.log ?? silentLog).scope('tasks')
 
-  /** Calls handed to Piscina that have not ended: those that run and those that wait. */
+  /** The number of unfinished calls that were passed to Piscina, both running and waiting. */
   let calls = 0
   const threadsMax = options.threadsMax ?? Math.max(1, availableParallelism() - 1)
 
@@ -55,9 +58,10 @@ export function createWorkerPool(options: WorkerPoolOptions) {
   async function start(): Promise<Pool> {
     try {
       const { Piscina } = await import('piscina')
-      // At least one: Piscina ends the thread of an aborted call, and only this minimum makes it
-      // start another for the calls that wait. Threads that wait with atomics stand still between
-      // calls: a timer left behind by one call would go off in another's.
+      // `minThreads` must be at least one. Piscina terminates the thread of an aborted call, and
+      // only that minimum makes it start another for the waiting calls. Atomics are disabled
+      // because a thread that waits on them is frozen between calls, so a timer left by one call
+      // would fire during another.
       const atomics = 'disabled'
       started = new Piscina({
         filename: workerFile(),
@@ -66,7 +70,8 @@ export function createWorkerPool(options: WorkerPoolOptions) {
         idleTimeout: 30_000,
         atomics,
       }) as Pool
-      // What a function left behind, such as a timer that throws, ends its thread and not the node.
+      // An error from something that a function left behind, such as a timer that throws, ends its
+      // thread but not the node.
       started.on('error', (error: unknown) =>
         log.error('a worker thread failed after its call', error),
       )
@@ -80,8 +85,8 @@ export function createWorkerPool(options: WorkerPoolOptions) {
   }
 
   async function outcomeOf(task: WorkerTask, signal: AbortSignal): Promise<WorkerOutcome> {
-    // Counted here, because Piscina's `maxQueue` does not hold for tasks with a signal: they wait
-    // in a line of their own.
+    // Calls are counted here because Piscina's `maxQueue` does not apply to tasks with a signal,
+    // which wait in a separate queue.
     if (!hasRoom()) throw overloaded(calls - threadsMax)
     calls++
     try {
@@ -98,10 +103,11 @@ export function createWorkerPool(options: WorkerPoolOptions) {
 
   return {
     /**
-     * @throws RpcError 503 when too many calls wait, 1003 when no threads are allowed, or what the
-     *   function threw as its own answer
-     * @throws Error with the name and message of what the function threw; the signal's reason once
-     *   it has aborted
+     * Runs a function in a worker thread. Rejects with the signal's reason once the signal has
+     * aborted.
+     * @throws {RpcError} With code 503 if too many calls are waiting, with code 1003 if no threads
+     *   are allowed, or with the function's own code if it threw an RPC error.
+     * @throws {Error} With the name and message of any other error that the function threw.
      */
     async run(target: WorkerFunction, args: readonly unknown[], signal: AbortSignal) {
       if (threadsMax === 0) throw noThreads()
@@ -120,7 +126,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
         throw error
       }
     },
-    /** False while as many calls wait as may: one more would be refused. */
+    /** False while the queue is full, so that another call would be refused. */
     get hasRoom() {
       return hasRoom()
     },
@@ -129,13 +135,13 @@ export function createWorkerPool(options: WorkerPoolOptions) {
       waiting: started?.queueSize ?? 0,
       completed: started?.completed ?? 0,
     }),
-    /** Ends the threads and what runs in them. Never rejects. */
+    /** Terminates the threads and any calls running in them. Never rejects. */
     async close() {
       try {
         await (await pool)?.destroy()
       } catch {
-        // A pool that did not start has failed its calls; one that fails to end its threads leaves
-        // nothing else to do.
+        // A pool that failed to start has already failed its calls. If it fails to terminate its
+        // threads, nothing more can be done.
       }
     },
   }
@@ -157,7 +163,7 @@ function noThreads(): RpcError {
   })
 }
 
-/** The error as the function threw it, as far as it crosses threads. */
+/** Rebuilds the error that the function threw from the parts that can be copied between threads. */
 function errorOf({ name, message, stack, rpc }: WorkerFailure): Error {
   const error = rpc === undefined ? Object.assign(new Error(message), { name }) : new RpcError(rpc)
   if (stack !== undefined) error.stack = stack

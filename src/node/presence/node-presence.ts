@@ -1,6 +1,6 @@
 /**
- * Presence at a node: connects its members and watches with exchange, catalog and router, and keeps
- * the watches of each connection.
+ * Implements presence on a node. It connects the node's members and watches to the exchange, the
+ * catalog and the router, and tracks each connection's watches.
  */
 import { type Cancel, type PresenceReport, presenceTopicProblem } from '../../base/index.ts'
 import {
@@ -26,28 +26,28 @@ import {
 } from '../../wire/index.ts'
 import { SubscriptionError } from '../sessions/in-process-subscriptions.ts'
 
-/** Of all connections together. */
+/** The limit for all connections together. */
 const WATCHES_MAX = 100_000
 
 export class NodePresence {
   readonly #host: SystemHost
-  /** Names this process, in messages to nodes and as the publisher of reports. */
+  /** Identifies this process in messages to other nodes, and as the publisher of reports. */
   readonly #run: string
   readonly #members: OwnMembers
   readonly #watches: TopicWatches
-  /** What ends each watch of a connection, by its id. */
+  /** For each connection, the cancel function of each watch, keyed by watch id. */
   readonly #byOwner = new Map<object, Map<string, Cancel>>()
   /** A report is encoded once for all its watchers. */
   readonly #encoded = new WeakMap<object, Message>()
   readonly #stopObserving: Cancel[] = []
-  /** Undefined before the start, and after the stop. */
+  /** Undefined before the node starts and after it stops. */
   #fabric: FabricHost | undefined
   #isStopped = false
-  /** Of connections. */
+  /** The number of watches that connections hold. */
   #watchCount = 0
-  /** Joins and watches that were refused. */
+  /** The number of joins and watches that were refused. */
   #refused = 0
-  /** This and the next number the ids of reports and of messages to nodes. */
+  /** This counter and the next generate the ids of reports and of messages to other nodes. */
   #reports = 0
   #sent = 0
 
@@ -92,28 +92,30 @@ export class NodePresence {
   }
 
   /**
-   * To be called before the exchange adds a subscription.
-   * @throws SubscriptionError if it has presence and can not join
+   * Must be called before the exchange adds a subscription.
+   * @throws {SubscriptionError} If the subscription asks for presence and cannot join.
    */
   admit(subscription: Subscription): void {
     this.#refuseIf(this.#members.problem(subscription))
   }
 
   /**
-   * For the node's own program.
-   * @returns ends the watch.
-   * @throws SubscriptionError
+   * Starts a watch for the application that embeds the node.
+   * @returns A function that ends the watch.
+   * @throws {SubscriptionError} If the topic is invalid or the node has stopped.
    */
   watch(topic: string, watcher: Watcher): Cancel {
-    // The timer of a watch would keep the process alive.
+    // Refuse after the stop, because a watch's timer would keep the process alive.
     if (this.#isStopped) throw new SubscriptionError('the node has stopped, and knows no members')
     this.#refuseIf(presenceTopicProblem(topic) ?? topicProblem(topic))
     return this.#watches.watch(topic, watcher)
   }
 
   /**
-   * For a connection, which gets reports as messages. A watch with the same id is replaced.
-   * @throws SubscriptionError
+   * Starts a watch for a connection, which receives the reports as messages. An existing watch with
+   * the same id is replaced.
+   * @throws {SubscriptionError} If the topic is invalid, a limit is reached or the node has
+   *   stopped.
    */
   watchFor(owner: object, id: string, topic: string, deliver: (report: Message) => void): void {
     this.unwatch(owner, id)
@@ -127,7 +129,7 @@ export class NodePresence {
     this.#watchCount++
   }
 
-  /** False for an id that is no watch of this connection. */
+  /** Ends a watch. Returns false if the connection has no watch with this id. */
   unwatch(owner: object, id: string): boolean {
     const held = this.#byOwner.get(owner)
     const end = held?.get(id)
@@ -174,8 +176,8 @@ export class NodePresence {
   }
 
   /**
-   * A node that is back after a false alarm announces nothing: its entries have stayed in the
-   * catalog.
+   * Rechecks a node's entries. A node that recovers after being wrongly declared dead announces
+   * nothing, because its entries stayed in the catalog.
    */
   #review({ catalog }: FabricHost, nodeId: string): void {
     if (this.#watches.isEmpty) return
@@ -224,7 +226,10 @@ export class NodePresence {
 
 type Answer = PresencePayload<'answered' | 'change' | 'list'>
 
-/** As with calls, names count only from a neighbour that has proved to be a node. */
+/**
+ * Removes the members' identities. As with calls, identities are trusted only from a neighbour that
+ * has authenticated as a node.
+ */
 function withoutNames(payload: Answer): Answer {
   const unnamed = (member: MemberRecord) => ({ ...member, identity: null })
   if (payload.kind === 'list') return { ...payload, members: payload.members.map(unnamed) }

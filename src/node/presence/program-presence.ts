@@ -1,4 +1,7 @@
-/** Presence for the program that runs a node: the methods of a client, without a connection. */
+/**
+ * Presence for the application that embeds a node. It has the same methods as a client, but needs
+ * no connection.
+ */
 import {
   type Env,
   type Member,
@@ -23,8 +26,8 @@ import type { NodePresence } from './node-presence.ts'
 
 export interface OwnSubscribeOptions {
   /**
-   * Makes the subscription a member of its topics, which must have no wildcards. Watchers get this
-   * value: any JSON of up to 1,024 bytes.
+   * Makes the subscription a member of its topics, which must not contain wildcards. Watchers
+   * receive this value, which can be any JSON of up to 1,024 bytes.
    */
   readonly presence?: unknown
 }
@@ -33,8 +36,9 @@ const RULES: OptionRules<OwnSubscribeOptions> = { presence: optionRules.anything
 const KEY_BYTES = 16
 
 /**
- * Undefined: the options ask for no presence.
- * @throws InvalidOptionError, EncodingError
+ * Returns undefined if the options do not ask for presence.
+ * @throws {InvalidOptionError} If an option is invalid.
+ * @throws {EncodingError} If the presence value cannot be encoded as JSON.
  */
 export function joiningOf(
   { random }: Env,
@@ -58,8 +62,9 @@ export function joiningOf(
 }
 
 /**
- * What `receive` throws, or rejects with, is logged.
- * @throws SubscriptionError
+ * Watches a topic's members from within the process. Errors and rejections from `receive` are
+ * logged.
+ * @throws {SubscriptionError} If the watch is refused.
  */
 export async function watchInProcess<T>(
   { log }: Env,
@@ -79,7 +84,8 @@ export async function watchInProcess<T>(
   const list = new MemberList<T>(emit)
   const begun = Promise.withResolvers<void>()
   const end = presence.watch(topic, (report) => {
-    // The program may subscribe or watch in `receive`, so it runs after the change is complete.
+    // The application may subscribe or watch inside `receive`, so the callback is deferred until
+    // the change is complete.
     void Promise.resolve().then(() => {
       list.apply(parseJson(encodePresenceReport(report).text) as PresenceReport<Member<T>>)
       begun.resolve()

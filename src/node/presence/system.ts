@@ -1,4 +1,7 @@
-/** Who listens to a topic, as a system of a node. The protocol is in pubsub/presence. */
+/**
+ * The presence system, which tracks who is subscribed to a topic. The protocol is in
+ * pubsub/presence.
+ */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { counter, gauge, metricTable } from '../../telemetry/index.ts'
 import type { NodePresence } from './node-presence.ts'

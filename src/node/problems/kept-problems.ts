@@ -1,6 +1,6 @@
 /**
- * Problems over restarts of the node: each is stored when it begins, changes or ends, for as long
- * as the history goes back.
+ * Persists problems across node restarts. Each problem is stored when it begins, changes or ends,
+ * and is kept for the length of the history.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
@@ -8,13 +8,13 @@ import { PROBLEMS_KEPT_SECONDS, type ProblemBook } from '../../telemetry/index.t
 import { errorLine, type Problem } from '../../wire/index.ts'
 
 const NAMESPACE = 'problems'
-/** What still lasts is confirmed this often: it was there at least until then. */
+/** How often ongoing problems are stored again, to record that they lasted at least until then. */
 const CONFIRM_MS = 60_000
 const CONFIRMED_MAX = 100
 
 /**
- * Returns how to stop, which stores the latest.
- * @throws StorageError (by way of the promise)
+ * Resolves with a stop function, which stores the latest state. Rejects with `StorageError` if the
+ * stored problems cannot be read.
  */
 export async function keepProblems(
   env: Env,
@@ -31,7 +31,8 @@ export async function keepProblems(
     try {
       await keys.put(NAMESPACE, problem.id, JSON.stringify(problem), expiresMs)
     } catch (error) {
-      // It is stored with its next change, or is missing in the history after a restart.
+      // The problem is stored with its next change. Failing that, it is missing from the history
+      // after a restart.
       if (log.debugOn) log.debug(`a problem was not stored id=${problem.id}: ${errorLine(error)}`)
     }
   }

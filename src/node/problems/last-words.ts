@@ -1,17 +1,17 @@
 /**
- * What a node said of itself shortly before it ended without a goodbye: often that is why. Nodes
- * that asked it keep its last answer, and add it to the problem that it is gone.
+ * What a node reported about itself shortly before it vanished often explains why it did. Nodes
+ * that had queried it keep its last answer, and add that to the problem which reports its loss.
  */
 import { aged, duration, type Suspicion } from '../../telemetry/index.ts'
 
 /** The latest answer of a node. */
 export interface HeardAnswer {
-  /** Unix seconds. */
+  /** When the answer was received, in Unix seconds. */
   readonly at: number
   readonly suspicions: readonly Suspicion[]
 }
 
-/** What may end a process, or keep it from answering, the likeliest first. */
+/** The conditions that can end a process or make it unresponsive, most likely first. */
 const WORDS: Readonly<Record<string, string>> = {
   memory_short: 'it had nearly used up its memory',
   storage_full: 'its disk was full',
@@ -20,14 +20,14 @@ const WORDS: Readonly<Record<string, string>> = {
   cpu_starved: 'its machine gave it no processor',
 }
 /**
- * What it said longer before its end, s, was over by then: nodes in trouble are asked every few
- * seconds, and one may be too busy to answer.
+ * An answer older than this at the time of the node's loss is considered out of date. Nodes in
+ * trouble are queried every few seconds, but one may be too busy to answer.
  */
 const SHORTLY_SECONDS = 60
 
 /**
- * @param heardFrom the last answer of a node.
- * @param now Unix seconds
+ * @param heardFrom Returns the last answer of a node.
+ * @param now The current time in Unix seconds.
  */
 export function withLastWords(
   suspicion: Suspicion,

@@ -1,6 +1,6 @@
 /**
- * The problems of the fabric, as this node knows them: what its own facts show and what other nodes
- * suspect, joined so that a cause stands above its effects, whoever saw them.
+ * The problems of the fabric as this node knows them. Findings from its own facts are merged with
+ * those of other nodes, so that a cause is listed above its effects, whichever nodes saw them.
  */
 
 import type { Cancel, Env } from '../../base/index.ts'
@@ -43,11 +43,11 @@ export interface NodeProblemsDeps {
   readonly callNode: CallNode
   readonly alerts: Pick<Alerts, 'acknowledge' | 'withdraw'>
   readonly examine: SelfExamination
-  /** Of all nodes that are known. */
+  /** Returns the status of every known node. */
   statuses(): readonly ManagedStatus[]
-  /** Planned work: its problems notify nobody. */
+  /** Silences for planned work, whose problems trigger no notifications. */
   readonly silences: ProblemSilences
-  /** What somebody changes by way of this node may mend a problem. */
+  /** Observed because a change made through this node may fix a problem. */
   readonly audit: Pick<Audit, 'observe'>
 }
 
@@ -57,18 +57,27 @@ export interface ProblemSilences {
 }
 
 const LOOK_MS = 5_000
-/** Time between two looks at what neighbours report, ms. */
+/** The interval between checks of the neighbours' reports. */
 const HEAR_MS = 1_000
-/** Time between two questions because of that, ms, for each node of the fabric: all of them ask. */
+/**
+ * The minimum interval between queries triggered by those reports, per node in the fabric. It grows
+ * with the fabric because every node sends such queries.
+ */
 const ASK_AGAIN_EACH_MS = 25
-/** Whoever asks gets the state of now, and no node looks more often than this because of it, ms. */
+/**
+ * Callers get a current result, but their requests trigger at most one examination per this
+ * interval.
+ */
 const FRESH_MS = 1_000
 /**
- * Within this time, s, all nodes have heard of an acknowledgement, and this one what they say
- * since.
+ * Within this time, all nodes have learned of an acknowledgement, and this node has received their
+ * updated findings.
  */
 const HEARD_SECONDS = 30
-/** After a verdict of failure detection, for those that come with it. */
+/**
+ * The delay after a failure detection verdict, so that verdicts that arrive together are handled
+ * together.
+ */
 const SOON_MS = 200
 
 export class NodeProblems {
@@ -77,7 +86,7 @@ export class NodeProblems {
   readonly #clock: Env['clock']
   readonly #book: ProblemBook
   readonly #others: OtherNodes
-  /** Whether what neighbours report of their problems has changed. */
+  /** Whether the problems that neighbours report have changed. */
   readonly #hasNews: () => boolean
   readonly #stops: Cancel[] = []
   #askedMs = Number.NEGATIVE_INFINITY
@@ -101,7 +110,8 @@ export class NodeProblems {
       catalog,
       callNode,
       sources() {
-        // Nodes that report no problems have none; linked ones may not have reported yet.
+        // Nodes that report no problems need not be queried. Linked nodes without any report are
+        // queried, because they may not have sent one yet.
         const silent = peers.sender
           .connectedWith('sync/1')
           .filter((id) => catalog.reportOf(id) === undefined)
@@ -114,7 +124,7 @@ export class NodeProblems {
     this.#hasNews = watchReports(catalog, () => peers.sender.connectedWith('sync/1'))
   }
 
-  /** Looks now, unless that was done within the last second. */
+  /** Examines the node now, unless that was done within the last second. */
   refresh(): void {
     if (this.#lookedAtMs !== undefined && this.#clock.monotonic() - this.#lookedAtMs >= FRESH_MS)
       this.#look()
@@ -130,12 +140,12 @@ export class NodeProblems {
     }
   }
 
-  /** The worst first, and of those the one that began first. */
+  /** Returns the ongoing problems, ordered by severity and then by start time. */
   present(): readonly Problem[] {
     return this.#book.present()
   }
 
-  /** Of the last 24 hours, the latest first. */
+  /** Returns the problems of the last 24 hours, newest first. */
   past(): readonly Problem[] {
     return this.#book.past()
   }
@@ -145,8 +155,8 @@ export class NodeProblems {
   }
 
   /**
-   * Undefined: it does not last.
-   * @param by who did it
+   * Acknowledges a problem and its alerts. Returns undefined if the problem is not ongoing.
+   * @param by Who acknowledged it.
    */
   acknowledge(id: string, by: string, terms?: AcknowledgementTerms): Problem | undefined {
     const problem = this.#book.acknowledge(id, by, terms)
@@ -154,14 +164,14 @@ export class NodeProblems {
       try {
         this.#deps.alerts.acknowledge(alert, by, terms?.note)
       } catch (error) {
-        // It has ended meanwhile.
+        // The alert may have been resolved in the meantime.
         if (!(error instanceof AlertNotFoundError)) throw error
       }
     }
     return problem
   }
 
-  /** Takes that back. Undefined: it does not last. */
+  /** Withdraws an acknowledgement. Returns undefined if the problem is not ongoing. */
   withdraw(id: string): Problem | undefined {
     const problem = this.#book.withdraw(id)
     for (const alert of problem === undefined ? [] : this.#book.alertsOf(id))
@@ -174,25 +184,29 @@ export class NodeProblems {
     return this.#book.observe((problem) => observer(problem, this.health()))
   }
 
-  /** What this node itself suspects, as of its last look, with who has acknowledged it. */
+  /** Returns this node's own findings from its last examination, with their acknowledgements. */
   own(): readonly Suspicion[] {
     return this.#own
   }
 
-  /** The id of the problem that an alert of this node is part of now; null: none. */
+  /**
+   * Returns the id of the problem that one of this node's alerts currently belongs to, or null if
+   * there is none.
+   */
   problemOf(alertId: string): string | null {
     this.refresh()
     return this.#book.problemOf(alertId)
   }
 
-  /** Other nodes that see a problem. */
+  /** Returns the other nodes that see a problem. */
   witnessesOf(id: string): readonly string[] {
     return this.#others.witnessesOf(this.#book.faultsOf(id))
   }
 
   /**
-   * Nodes that see an acknowledged problem, and have forgotten who did that: they were restarted,
-   * and have no storage. One that finds it worse than it is known here is right to report it anew.
+   * Returns the nodes that see an acknowledged problem but have lost the acknowledgement, because
+   * they restarted without storage. A node that rates the problem as more severe than this node
+   * does is excluded, since it is right to report it again.
    */
   forgetfulWitnesses(): readonly { readonly id: string; readonly nodeId: string }[] {
     const now = this.#clock.wall()
@@ -210,7 +224,7 @@ export class NodeProblems {
     })
   }
 
-  /** @throws StorageError (by way of the promise) */
+  /** Rejects with `StorageError` if the stored problems cannot be read. */
   async start(storage: StateStorage | undefined): Promise<void> {
     if (storage !== undefined)
       this.#stopKeeping = await keepProblems(this.#deps.env, this.#book, storage)
@@ -220,7 +234,7 @@ export class NodeProblems {
       this.#deps.silences.observe(() => this.#book.markSilenced()),
       this.#deps.env.timers.every(HEAR_MS, () => this.#askForNews()),
       this.#deps.fabric.membership.observe(({ event, state }) => {
-        // One that returns ends its problem.
+        // A node that comes back resolves the problem that lists it.
         if (state === 'failed' || this.#isListed(event.node_id)) this.#lookSoon()
       }),
     )
@@ -233,7 +247,7 @@ export class NodeProblems {
     await this.#stopKeeping?.()
   }
 
-  /** Another node may not have heard yet what is known here. */
+  /** Whether this node has newer information that contradicts another node's finding. */
   #isRefuted({ refutedBy = [], since = this.#clock.wall() }: Suspicion): boolean {
     return refutedBy.some(
       (id) =>
@@ -290,8 +304,8 @@ export class NodeProblems {
   }
 
   /**
-   * Whether it is there, can say what it suspects, and neither has done so nor reports that nothing
-   * is wrong.
+   * Whether this node is still waiting for another node's findings. That is the case if the node is
+   * up, has not answered a query, and has not reported that it has no problems.
    */
   #isPending(id: string): boolean {
     const state = this.#deps.fabric.membership.stateOf(id)
@@ -307,7 +321,8 @@ export class NodeProblems {
   }
 
   /**
-   * Among those that report at all: nodes without monitoring, and of other implementations, do not.
+   * Counts only nodes that can report. Nodes without monitoring and nodes of other implementations
+   * cannot.
    */
   #pendingNodes(): number {
     const ids = new Set(

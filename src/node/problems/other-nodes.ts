@@ -1,6 +1,6 @@
 /**
- * What other nodes suspect: they are asked when there may be something new, a few at a time, and
- * the answers are kept until the next ones.
+ * Collects the findings of other nodes. They are queried a few at a time whenever there may be
+ * news, and each answer is kept until the next one.
  */
 import type { Clock, Random } from '../../base/index.ts'
 import type { Catalog } from '../../fabric/index.ts'
@@ -16,9 +16,9 @@ export interface OtherNodesDeps {
   readonly clusterId: string
   readonly catalog: Pick<Catalog, 'functionsNamed'>
   readonly callNode: CallNode
-  /** Nodes that may have something to say, the most important first. */
+  /** Returns the nodes that may have findings, most important first. */
   sources(): readonly string[]
-  /** Something new was heard. */
+  /** Called when an answer contained new findings. */
   onNews(): void
 }
 
@@ -35,7 +35,7 @@ export function createOtherNodes(deps: OtherNodesDeps) {
     string,
     { readonly state: string; readonly at: number; readonly suspicions: readonly Suspicion[] }
   >()
-  /** Of each node that was asked, the one asked last is the last. */
+  /** The last answer of each node that was queried, with the most recent at the end. */
   const lastAnswers = new Map<string, HeardAnswer>()
   const stopping = new AbortController()
   const caller = ownCaller(clusterId)
@@ -64,7 +64,7 @@ export function createOtherNodes(deps: OtherNodesDeps) {
       answers.set(nodeId, { state: answer.state, at: clock.wall(), suspicions: answer.suspicions })
       return true
     } catch {
-      // Whether it is gone, failure detection finds out. What it said last holds until then.
+      // Failure detection decides whether the node is down. Its last answer stays valid until then.
       return false
     }
   }
@@ -88,28 +88,33 @@ export function createOtherNodes(deps: OtherNodesDeps) {
   }
 
   return {
-    /** Whether the node has ever said what it suspects, and is still among the sources. */
+    /** Whether the node has ever sent its findings, and is still among the sources. */
     hasAnswered: (nodeId: string) => answers.has(nodeId),
-    /** What a node said last, also if it is gone. */
+    /** Returns a node's last answer, even if the node is now down. */
     lastAnswerOf: (nodeId: string) => lastAnswers.get(nodeId),
-    /** Of those among the sources, in the words of now. */
+    /**
+     * Returns the findings of the current sources, with the relative times in their text brought up
+     * to date.
+     */
     suspicions: () =>
       [...answers.values()].flatMap(({ at, suspicions }) =>
         suspicions.map((one) => inWordsOfNow(one, clock.wall() - at)),
       ),
-    /** Nodes that suspect one of these faults, as {@link faultId}. */
+    /**
+     * Returns the nodes that report one of these faults, which are identified by {@link faultId}.
+     */
     witnessesOf: (faults: readonly string[]) =>
       [...answers]
         .filter(([, { suspicions }]) => suspicions.some((one) => faults.includes(faultId(one))))
         .map(([nodeId]) => nodeId),
-    /** What each node says of one of these faults. */
+    /** Returns each node's findings for these faults. */
     saidOf: (faults: readonly string[]) =>
       [...answers].flatMap(([nodeId, { suspicions }]) =>
         suspicions
           .filter((one) => faults.includes(faultId(one)))
           .map((suspicion) => ({ nodeId, suspicion })),
       ),
-    /** Asks the sources, unless it is doing so. */
+    /** Queries the sources, unless a round of queries is already running. */
     ask() {
       if (isAsking) return
       isAsking = true
@@ -121,7 +126,7 @@ export function createOtherNodes(deps: OtherNodesDeps) {
   }
 }
 
-/** @param seconds since the node said it */
+/** @param seconds The time since the node reported the finding. */
 function inWordsOfNow(suspicion: Suspicion, seconds: number): Suspicion {
   const { evidence, summary } = suspicion
   return {

@@ -1,9 +1,9 @@
 /**
- * Nodes ask each other what is wrong: the function `node_problems` answers with what a node
- * suspects, and nothing new to who knows it already.
+ * Nodes query each other for problems. The function `node_problems` returns a node's findings, but
+ * omits them if the caller already has the current ones.
  *
- * An answer may come from another version or a faulty node, and what it says is shown to people. So
- * it is checked, and its commands run `mpreg` or are left out.
+ * An answer may come from another version or from a faulty node, and its content is shown to
+ * people. It is therefore validated, and suggested commands are dropped unless they run `mpreg`.
  */
 import type { Clock } from '../../base/index.ts'
 import type { FunctionOptions } from '../../rpc/index.ts'
@@ -12,24 +12,26 @@ import { factsOf, isKnownCommand, SEVERITIES, type Suspicion } from '../../telem
 import { type Acknowledgement, PROBLEMS_FUNCTION } from '../../wire/index.ts'
 
 export interface ProblemsAnswer {
-  /** Names these suspicions: who knows it has them. */
+  /** A version tag for the findings. A caller that presents this tag already has them. */
   readonly state: string
-  /** Unix seconds by the clock of who answers. */
+  /** The time of the answer, in Unix seconds on the answering node's clock. */
   readonly observed_at: number
-  /** Absent: those that the asking node has. */
+  /** Absent if the calling node already has the current findings. */
   readonly suspicions?: readonly Suspicion[]
 }
 
 const SUSPICIONS_MAX = 100
-/** Whoever asks more often gets the same answer. */
+/** Answers are cached for this long. */
 const ANSWERS_STAND_MS = 1_000
-/** How old figures in sentences may be, at least, and for each suspicion. */
+/** How stale the numbers in the findings' text may become: a minimum, and a time per finding. */
 const FIGURES_STAND_MS = 15_000
 const FIGURES_STAND_EACH_MS = 1_000
 
 export interface ProblemsFunctionDeps {
   readonly clock: Clock
-  /** As of the last few seconds; undefined before the start. */
+  /**
+   * Returns the findings, which may be a few seconds old, or undefined before the node has started.
+   */
   examined(): readonly Suspicion[] | undefined
   readonly authorize: NonNullable<FunctionOptions['authorize']>
 }
@@ -48,8 +50,8 @@ export function problemsFunction({
   const instance = clock.wall().toString(36)
 
   /**
-   * What it is about is news at once. Figures change all the time: they are sent again after a
-   * while, and the later, the more there is to send.
+   * A change in the set of findings is published immediately. The numbers in their text change
+   * constantly, so they are resent only after a delay that grows with the number of findings.
    */
   function refresh(nowMs: number): void {
     suspicions = (examined() ?? []).slice(0, SUSPICIONS_MAX)
@@ -142,7 +144,10 @@ const SUBJECT_KINDS: ReadonlySet<string> = new Set([
 const LINES_MAX = 12
 const NAMES_MAX = 200
 
-/** Times are made those of this node's clock. Undefined: it is no answer. */
+/**
+ * Validates an answer and converts its times to this node's clock. Returns undefined if the value
+ * is not a valid answer.
+ */
 export function readProblemsAnswer(value: unknown, now: number): ProblemsAnswer | undefined {
   if (check(value) !== undefined) return undefined
   const answer = value as ProblemsAnswer
@@ -172,27 +177,28 @@ export function readProblemsAnswer(value: unknown, now: number): ProblemsAnswer 
               .map(({ from, until }) => ({ from: from - ahead, until: until - ahead })),
           }),
           ...(one.seenAt && { seenAt: one.seenAt.slice(-NAMES_MAX).map((at) => at - ahead) }),
-          // Alerts belong to the node that has them.
+          // Alert ids are dropped, because they are meaningful only on the node that raised them.
           alerts: [],
         })),
     }),
   }
 }
 
-/** @param ahead seconds by which the clock is ahead that the times were read from */
+/** @param ahead How many seconds the clock that produced the times is ahead of this node's. */
 function atOwnTime({ at, until, ...said }: Acknowledgement, ahead: number): Acknowledgement {
   return { ...said, at: at - ahead, ...(until !== undefined && { until: until - ahead }) }
 }
 
 /**
- * Nodes of 0.2.0 do not say when they stood still, make that the cause of whatever goes wrong, and
- * report a busy machine at its first second.
+ * Detects stall findings from version 0.2.0. Such nodes do not report when they stalled, name the
+ * stall as the cause of every other fault, and report a busy host from the first second.
  */
 function isStallWithoutTimes({ acted, causes = [], code }: Suspicion): boolean {
   return (
     acted === undefined &&
     (code === 'event_loop_stalled' || code === 'cpu_starved') &&
-    // A node that is frozen now is another matter: others say so of it.
+    // A node that is frozen right now is a different case, because other nodes report that about
+    // it.
     !causes.some((cause) => cause.startsWith('frozen:'))
   )
 }

@@ -1,7 +1,7 @@
 /**
- * Notices that neighbours report other problems than before. They send such a report at once, and
- * it names the problems only: who waits for his next look to ask for the rest shows a fault seconds
- * later.
+ * Detects when the problems that neighbours report have changed. They send such a report
+ * immediately, but it only names the problems. Waiting for the next regular check to fetch the
+ * details would show a fault several seconds later.
  */
 import type { Catalog } from '../../fabric/index.ts'
 import { reportedProblems, type SelfReport } from '../../wire/index.ts'
@@ -12,8 +12,8 @@ interface Heard {
 }
 
 /**
- * Returns whether something has changed since the last call. A neighbour whose report is the same
- * object costs a comparison.
+ * Returns a function that tells whether anything has changed since its last call. A neighbour whose
+ * report is still the same object costs only one comparison.
  */
 export function watchReports(
   catalog: Pick<Catalog, 'reportOf'>,

@@ -1,9 +1,8 @@
 /**
- * What is wrong by the facts of this node alone: the rules of the doctor, applied every few
- * seconds.
+ * Applies the doctor's rules to this node's own facts every few seconds.
  *
- * A route is planned anew for clusters that have none or had none the last time, and for some of
- * the others in turn.
+ * Each run plans routes for the clusters that have no route or had none last time, and for a
+ * rotating subset of the others.
  */
 
 import { examine, type KnownFabric, type Suspicion, suspicionsOf } from '../../telemetry/index.ts'
@@ -12,11 +11,11 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 export type SelfExamination = () => readonly Suspicion[]
 
-/** Clusters that are well are planned for in this many turns. */
+/** Routes to healthy clusters are checked once in this many runs. */
 const TURNS = 10
 /**
- * How long it is remembered that two clusters had a link, s: as long as the nodes of a lost one
- * are.
+ * How long a link between two clusters is remembered. This matches how long the nodes of a lost
+ * cluster are remembered.
  */
 const BORDER_SECONDS = 3_600
 const BORDERS_MAX = 10_000
@@ -26,10 +25,10 @@ export function createSelfExamination(
   facts: (wanted: FactsWanted) => NodeFacts,
 ): SelfExamination {
   const { declarations, env } = host
-  /** Clusters that no message would have reached the last time. */
+  /** The clusters that were unreachable in the previous run. */
   let unreached: ReadonlySet<string> = new Set()
   let turn = 0
-  /** When a route last led over the link. */
+  /** The links between clusters, each with the time at which a route last used it. */
   const borders = new Map<
     string,
     { readonly ends: readonly [string, string]; readonly at: number }

@@ -1,5 +1,6 @@
 /**
- * The senders and consumers of the program in which a node runs, and how they end with the node.
+ * The senders and consumers of the application that embeds a node, and how they shut down with the
+ * node.
  */
 import {
   type Coordination,
@@ -20,25 +21,24 @@ import { decodeRpcRequest, parseFrame } from '../../wire/index.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 
 /**
- * What clients reach through any node. It serves a node that has no queues, or is no member of the
- * coordination group.
+ * The APIs that clients can use through any node. They also work on a node that has no queues or is
+ * not a member of the coordination group.
  */
 export interface Anywhere<Queues = Record<string, unknown>> {
-  /** As `client.queues`: the queues of all nodes. */
+  /** The queues of all nodes, like `client.queues`. */
   readonly queues: QueueManagement<Queues>
   /**
-   * As `client.coordination`: locks, leaders and shared values, kept by whichever nodes are
-   * members. Stop leaders before the node.
+   * Locks, leaders and shared values, like `client.coordination`. They are kept by the nodes that
+   * are members of the coordination group. Stop leaders before you stop the node.
    */
   readonly coordination: Coordination
 }
 
-/** The least time that running handlers get when their node stops. */
+/** The minimum time that running handlers get to finish when their node stops. */
 const HANDLER_SECONDS_MIN = 30
 
 /**
- * @param isReal false: the node is one of many in a simulation, whose runs must not depend on the
- *   process
+ * @param isReal False for a simulated node, whose behaviour must not depend on the real process.
  */
 export function createProgramClient(
   { env, executor, settings }: Pick<NodeHost, 'env' | 'executor' | 'settings'>,
@@ -47,7 +47,7 @@ export function createProgramClient(
 ): InProcessClient {
   const caller = ownCaller(settings.clusterId)
   const run: RunFrame = (text, respond) => {
-    // One for each request, so that it can be abandoned alone.
+    // Each request gets its own source, so that it can be abandoned individually.
     const source = { caller, inFlight: new LinkedList<object>() }
     executor.execute(decodeRpcRequest(parseFrame(text), text), source, respond)
     return () => executor.abandon(source)
@@ -56,8 +56,8 @@ export function createProgramClient(
 }
 
 /**
- * Stops the consumers, and waits for their running handlers: for `drainSeconds`, or 30 s if that is
- * longer. Never rejects.
+ * Stops the consumers and waits for their running handlers for up to `drainSeconds` or 30 s,
+ * whichever is longer. Never rejects.
  */
 export async function finishHandlers(
   { log, timers }: Env,

@@ -1,6 +1,6 @@
 /**
- * A node whose names and payloads follow from an `Api`. It is the same object as any node: only the
- * compiler sees a difference.
+ * A node whose names and payloads are typed by an `Api`. At run time it is the same object as any
+ * other node; only the compiler sees a difference.
  */
 import type {
   Callable,
@@ -29,8 +29,8 @@ import type { Anywhere } from './program-client.ts'
 import type { NodeQueues, SharedMethod } from './program-queues.ts'
 
 /**
- * What `createNode<Shop>()` returns.
- * @template On the systems that its settings switch on, such as `'queues' | 'cache'`
+ * The node that `createNode<Shop>()` returns.
+ * @template On The systems that the node's settings enable, such as `'queues' | 'cache'`.
  */
 export type TypedNode<A, On extends keyof NamedSystems = never> = NodeOf<A> & {
   readonly [Name in On]: NonNullable<NodeOf<A>[Name]>
@@ -43,7 +43,10 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
   readonly queues: TypedNodeQueues<A> | undefined
   /** See {@link Node.anywhere}. */
   readonly anywhere: Anywhere<SentPayloads<A>>
-  /** The function gets the running call as its first argument: its signal, deadline and caller. */
+  /**
+   * Registers a function that receives the running call, with its signal, deadline and caller, as
+   * its first argument.
+   */
   register<K extends FunctionName<A>>(
     name: K,
     target: Implementation<A, K, [call: Call]>,
@@ -82,7 +85,7 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
 
 type Consuming = 'consume' | 'consumeBatch'
 
-/** `queues` of a {@link TypedNode}. */
+/** The type of the `queues` property of a {@link TypedNode}. */
 export interface TypedNodeQueues<A>
   extends Omit<NodeQueues, Consuming | SharedMethod | 'create' | 'schedule'>,
     Pick<TypedQueueMethods<A>, Consuming>,

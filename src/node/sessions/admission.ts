@@ -1,6 +1,6 @@
 /**
- * What this node does for nodes of other clusters: the operator's rules, applied to every request
- * and message that comes in.
+ * Decides what this node does for nodes of other clusters, by applying the operator's rules to
+ * every incoming request and message.
  */
 import { type Clock, KeyedRateLimiter, nameSet } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -13,14 +13,14 @@ export type AdmissionRefusal =
 
 export type Admission = ReturnType<typeof createAdmission>
 
-/** Clusters whose rate is kept track of. */
+/** The maximum number of clusters whose request rate is tracked. */
 const CLUSTERS_MAX = 10_000
 
 export function createAdmission(
   clock: Clock,
   { clusterId, federationConfig }: Pick<Settings, 'clusterId' | 'federationConfig'>,
   allowsCluster: (clusterId: string) => boolean,
-  /** @param command empty for a message that is no request */
+  /** @param command Empty for a message that is not a request. */
   onRefused: (reason: AdmissionRefusal, cluster: string, command: string) => void = () => {},
 ) {
   const {
@@ -58,8 +58,8 @@ export function createAdmission(
 
   return {
     /**
-     * Why a request of a cluster is not served; undefined when it is. Null is a request that does
-     * not say where it comes from.
+     * Returns the reason for refusing a cluster's request, or undefined if it is admitted.
+     * `cluster` is null if the request does not state its origin.
      */
     requestRefusal(cluster: string | null, command: string) {
       if (isOwn(cluster)) return undefined

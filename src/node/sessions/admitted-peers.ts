@@ -1,8 +1,8 @@
-/** Who may be a peer, and whose entries may be in the catalog, by the settings. */
+/** Derives from the settings who may be a peer, and whose entries may enter the catalog. */
 import { type NameSet, nameSet } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 
-/** Whose entries may be in the catalog, besides those of the own cluster. */
+/** Returns the other clusters whose entries may enter the catalog. */
 export function clustersAdmitted({
   allowedForeignClusterIds,
   explicitBridges,
@@ -16,7 +16,7 @@ export function clustersAdmitted({
   ])
 }
 
-/** With credentials configured, only who showed one may be a peer. */
+/** If any credentials are configured, only a node that presents one may be a peer. */
 export function isCredentialRequired({
   apiKeys,
   authTokenFile,

@@ -1,6 +1,7 @@
 /**
- * Requests as clients send them. Nodes of other clusters can send them, too, in `rpc` frames on
- * their links: for those, the rules for calls over the fabric hold.
+ * Applies admission rules to client-style requests. Nodes of other clusters can also send such
+ * requests, as `rpc` frames on their links, and those are subject to the rules for calls over the
+ * fabric.
  */
 import {
   type Executor,
@@ -60,7 +61,7 @@ export class AdmittedRequests
     return this.#executor.requests()
   }
 
-  /** False: the request was answered with the reason why it is refused. */
+  /** Returns false if the request is refused. It has then already been answered with the reason. */
   #admits(
     { cmds, u }: RpcRequest,
     { caller: { viewerCluster: cluster } }: RequestSource,

@@ -1,4 +1,4 @@
-/** Which nodes this one believes when they say who makes a call. */
+/** Decides which nodes this node trusts when they state a caller's identity. */
 import type { Peers } from '../../fabric/index.ts'
 import type { CallerTrust } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -20,8 +20,8 @@ export function createCallerTrust(
     clusterOf: (id) => peers.sender.clusterOf(id),
     vouches(nodeId) {
       if (!asksNodes || !peers.sender.has(nodeId, 'callers/1')) return false
-      // A node that was dialed got the credential of this one. It was named by the settings, or by
-      // nodes that are believed.
+      // A node that this node dialed is trusted. It has received this node's credential, and was
+      // named by the settings or by trusted nodes.
       const { method, role } = peers.identityOf(nodeId) ?? { method: 'none', role: 'node' }
       return role === 'node' || (role === undefined && method === 'client-cert')
     },

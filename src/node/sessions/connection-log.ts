@@ -1,7 +1,4 @@
-/**
- * Logs connections that were refused, once per address and reason, and records them for later
- * questions.
- */
+/** Logs refused connections once per address and reason, and records them for later diagnosis. */
 import { type Env, printable } from '../../base/index.ts'
 import { logOncePer, nodeRefusal, type RefusalLedger } from '../../telemetry/index.ts'
 import {
@@ -11,7 +8,7 @@ import {
   REFUSED_CREDENTIAL,
 } from '../../transport/index.ts'
 
-/** An address that keeps trying is named once in this time. */
+/** An address that keeps retrying is logged once per this interval. */
 const LOG_INTERVAL_MS = 3_600_000
 
 export function createConnectionLog(
@@ -34,7 +31,10 @@ export function createConnectionLog(
   }
 }
 
-/** A node keeps trying, and only its operator would know of it. */
+/**
+ * Names the node if the connection came from one. A refused node keeps retrying, and otherwise only
+ * its own operator would notice.
+ */
 function ofNode(
   { headers }: AccessRequest,
   problem: readonly [string, string],
@@ -43,7 +43,10 @@ function ofNode(
   return node === undefined ? problem : [problem[0], nodeRefusal(node, problem[1])]
 }
 
-/** @param why what the other side was told: of a signed token, what is wrong with it */
+/**
+ * @param why The reason that was sent to the other side. For a signed token, it says what is wrong
+ *   with the token.
+ */
 function credentialProblem(
   { headers, path }: AccessRequest,
   why: string,

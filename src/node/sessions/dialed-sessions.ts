@@ -1,7 +1,7 @@
 /**
- * Requests and publications that come over links which this node dialed. Nodes may send them over a
- * link in either direction, so here they are served like those on accepted connections, under the
- * same rules.
+ * Serves requests and publications that arrive over links which this node dialed. Nodes may send
+ * them over a link in either direction, so they are served in the same way and under the same rules
+ * as on accepted connections.
  */
 import type { PeerLink } from '../../fabric/index.ts'
 import type { CloseInfo, Connection } from '../../transport/index.ts'
@@ -9,7 +9,7 @@ import type { Frame } from '../../wire/index.ts'
 import { Session } from './session.ts'
 import type { SessionDeps } from './session-deps.ts'
 
-/** Roles of frames that clients send, and nodes may. */
+/** The frame roles that clients use, and that nodes may also send. */
 export const CLIENT_ROLES = [
   'rpc',
   'pubsub-publish',
@@ -18,7 +18,9 @@ export const CLIENT_ROLES = [
 ] as const
 
 export class DialedSessions {
-  /** Made for the first frame that needs one: few links bring any. */
+  /**
+   * A session is created for the first frame that needs one, because few links carry such frames.
+   */
   readonly #sessions = new WeakMap<Connection, Session>()
 
   serve(link: PeerLink, frame: Frame, text: string, deps: SessionDeps): void {
@@ -32,7 +34,7 @@ export class DialedSessions {
     session.serve(frame, text)
   }
 
-  /** The connection has ended: so have its requests and subscriptions. */
+  /** Ends the requests and subscriptions of a connection that has closed. */
   closed(connection: Connection, info: CloseInfo): void {
     this.#sessions.get(connection)?.close(info)
   }

@@ -1,4 +1,7 @@
-/** Reads the messages of linked nodes, and hands each to the part of this node that it is for. */
+/**
+ * Parses the messages from linked nodes and dispatches each one to the component that it is meant
+ * for.
+ */
 
 import type { OutboundObject } from '../../transport/index.ts'
 import {
@@ -27,14 +30,14 @@ export class FabricMessages {
     this.#systems = systems
   }
 
-  /** Messages that could not be read. */
+  /** The number of messages that could not be parsed. */
   get malformed(): number {
     return this.#malformed
   }
 
   /**
-   * A frame of role `fabric-message`.
-   * @param text undefined: the frame came as an object
+   * Handles a frame with the role `fabric-message`.
+   * @param text The frame's text, or undefined if it arrived as an object.
    */
   receive(from: string, frame: Frame, text: string | undefined): void {
     const remote = this.#remote
@@ -54,7 +57,9 @@ export class FabricMessages {
       this.#deliver(from, message, read?.scan)
   }
 
-  /** A frame of role `fabric-bundle`: calls of this cluster that travel together. */
+  /**
+   * Handles a frame with the role `fabric-bundle`, which is a batch of calls within this cluster.
+   */
   receiveBundle(from: string, frame: Frame, text: string | undefined): void {
     const { forwarder, links } = this.#remote
     const scan = text === undefined ? undefined : scanBundle(text)
@@ -65,7 +70,10 @@ export class FabricMessages {
     else forwarder.receiveBundle(from, scan?.bundle ?? (frame.payload as CallBundle), scan)
   }
 
-  /** The answer to a call from an unknown sender; undefined when the frame is no call. */
+  /**
+   * Builds the refusal for a call from an unknown sender. Returns undefined if the frame is not a
+   * call.
+   */
   refusedCall(frame: Frame, text: string | undefined, reason: string): OutboundObject | undefined {
     if (frame.role !== 'fabric-message') return undefined
     const read = text === undefined ? undefined : scanFabricFrame(text, this.#host.env.clock.wall())
@@ -90,8 +98,9 @@ export class FabricMessages {
   }
 
   /**
-   * A message over a link to another cluster belongs to that cluster, whatever it says: the
-   * operator's rules go by where it comes from.
+   * Corrects the source of a message from a link to another cluster. Such a message cannot claim to
+   * come from this cluster or omit its source, because the operator's rules depend on where it
+   * comes from.
    */
   #identified(from: string, message: FabricMessage): FabricMessage {
     const { clusterId } = this.#host.settings

@@ -1,4 +1,7 @@
-/** Calls a node makes itself, in-process: the same way as a client's, only without a connection. */
+/**
+ * Calls that a node makes itself, in-process. They take the same path as a client's calls, but
+ * without a connection.
+ */
 import {
   LinkedList,
   type OptionRules,
@@ -9,17 +12,17 @@ import {
 import { type Executor, ownCaller, resultIn } from '../../rpc/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 
-/** What a call asks of the function besides its name. */
+/** Options for a call, including requirements on the function other than its name. */
 export interface CallOptions {
   readonly kwargs?: Readonly<Record<string, unknown>> | undefined
-  /** Resources the function must offer. */
+  /** Resources that the function must offer. */
   readonly locs?: readonly string[] | undefined
   readonly functionId?: string | undefined
   readonly versionConstraint?: string | undefined
   readonly targetCluster?: string | undefined
   /**
-   * False: a function that failed on another node does not reject but resolves with `{ error,
-   * command, … }`. Default true.
+   * If false, a call whose function failed on another node resolves with `{ error, command, … }`
+   * instead of rejecting. Default: true.
    */
   readonly raiseRemoteFailures?: boolean | undefined
 }
@@ -41,7 +44,7 @@ const OPTIONS: OptionRules<CallOptions> = {
   raiseRemoteFailures: flag,
 }
 
-/** @throws RpcError as a client would get it (by way of the promise) */
+/** A failed call rejects with the same `RpcError` that a client would get. */
 export function createOwnCalls(executor: Executor, random: Random, clusterId: string): OwnCall {
   const source = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
   return (options, fun, ...args) =>

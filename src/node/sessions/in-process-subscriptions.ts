@@ -1,4 +1,7 @@
-/** Subscriptions of the process a node runs in: without a connection, and without an id to keep. */
+/**
+ * Subscriptions made by the process that a node runs in. They need no connection, and the caller
+ * does not have to keep an id.
+ */
 
 import { type Env, isThenable } from '../../base/index.ts'
 import type { Exchange, Subscriber } from '../../pubsub/index.ts'
@@ -20,17 +23,17 @@ export interface OwnSubscriptionDeps {
 /** Makes a subscription a member of its topics. */
 export interface Joining {
   readonly member: Subscription['member']
-  /** @throws SubscriptionError */
+  /** @throws {SubscriptionError} If the subscription cannot join. */
   admit(subscription: Subscription): void
 }
 
-/** A message as programs in the process get it. */
+/** A message as in-process subscribers receive it. */
 export interface OwnMessage<T = unknown> extends Message {
   readonly payload: T
   readonly headers: Readonly<Record<string, unknown>>
 }
 
-/** Parses what the message carries when it is read. */
+/** Parses the payload and the headers only when they are accessed. */
 class ReadMessage<T> implements OwnMessage<T> {
   readonly topic: string
   readonly timestamp: number
@@ -61,7 +64,10 @@ class ReadMessage<T> implements OwnMessage<T> {
   }
 }
 
-/** A class, so that it is known from other subscribers: code in the process may see everything. */
+/**
+ * This is a class so that it can be told apart from other subscribers, because in-process code may
+ * see every message.
+ */
 export class InProcessSubscriber implements Subscriber {
   readonly label = 'in-process'
   readonly deliver: Subscriber['deliver']
@@ -71,13 +77,13 @@ export class InProcessSubscriber implements Subscriber {
   }
 }
 
-/** A node does not take a subscription of its own program; the text says why. */
+/** The node refused a subscription from its own application. The message gives the reason. */
 export class SubscriptionError extends MpregError {
   override readonly name = 'SubscriptionError'
   readonly code = 'subscription_refused'
 }
 
-/** The same as {@link subscribeInProcess}, as programs use it. */
+/** Like {@link subscribeInProcess}, but in the form that applications use. */
 export function subscribeProgram<T>(
   deps: OwnSubscriptionDeps,
   patterns: string | readonly string[],
@@ -89,10 +95,10 @@ export function subscribeProgram<T>(
 }
 
 /**
- * Whatever `receive` throws, or rejects with, is logged under `pubsub` and does not affect other
+ * Errors and rejections from `receive` are logged under `pubsub` and do not affect other
  * subscribers.
- * @returns ends the subscription
- * @throws SubscriptionError for patterns that are refused, and where the node has no room
+ * @returns A function that ends the subscription.
+ * @throws {SubscriptionError} If a pattern is refused or the node has reached a subscription limit.
  */
 export function subscribeInProcess(
   { env, exchange, settings }: OwnSubscriptionDeps,

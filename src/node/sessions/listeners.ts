@@ -1,6 +1,6 @@
 /**
- * Where a node accepts connections: its listeners, who is admitted on them, and the port it claims
- * when none is set.
+ * Manages where a node accepts connections: its listeners, their access control, and the port that
+ * it claims if none is configured.
  */
 import type { Env } from '../../base/index.ts'
 import { fabricLimits, type Settings } from '../../settings/index.ts'
@@ -26,7 +26,7 @@ export interface ListenersDeps {
   readonly env: Env
   readonly network: Network
   readonly settings: Settings
-  /** Called for every connection that was refused for its origin or credential. */
+  /** Called for every connection that is refused because of its origin or credential. */
   readonly onRefused: NonNullable<AccessOptions['onRefused']>
   /** See {@link AccessOptions.readSigned}. */
   readonly readSigned: AccessOptions['readSigned']
@@ -41,10 +41,10 @@ export class Listeners {
   #assignedAt: number | null = null
   readonly #policies: Access[] = []
   #port: number
-  /** Undefined: the port was set, or none is claimed. */
+  /** Undefined if the port was configured, or if no port is currently claimed. */
   #claimedPort: number | undefined
   #certificate: OwnCertificate | undefined
-  /** Limits, access and TLS of an address. Set by {@link open}. */
+  /** Returns the limits, access control and TLS options for an address. Set by {@link open}. */
   #optionsOf: ((target: ListenTarget) => ListenOptions) | undefined
 
   constructor(deps: ListenersDeps) {
@@ -52,25 +52,25 @@ export class Listeners {
     this.#port = deps.settings.port ?? 0
   }
 
-  /** The main port: as set, or as claimed; 0 before that. */
+  /** The main port, as configured or claimed. It is 0 until one has been claimed. */
   get port(): number {
     return this.#port
   }
 
-  /** URLs with the ports really bound. */
+  /** The listeners' URLs, with the ports that were actually bound. */
   get urls(): readonly string[] {
     return this.#listeners.map((listener) => listener.url)
   }
 
   /**
-   * The same as monitoring shows it. The registry of the process would show one endpoint of each
-   * protocol, of whichever node listened last.
+   * The listeners in the form that monitoring shows. The process-wide registry is not used, because
+   * it has only one endpoint per protocol, from whichever node listened last.
    */
   get endpoints(): EndpointDetails {
     return { last_updated: this.#assignedAt, assignments: this.#assignments }
   }
 
-  /** What the node shows to those who connect, and to nodes that it dials. */
+  /** The certificates that the node presents to incoming connections and to nodes that it dials. */
   get certificates(): readonly CertificateFacts[] {
     const certificate = this.#certificate
     return certificate?.endsAt === undefined
@@ -78,24 +78,31 @@ export class Listeners {
       : [{ file: certificate.file, expires_at: certificate.endsAt }]
   }
 
-  /** Checks origins, tokens and keys on the main port; undefined while that is closed. */
+  /**
+   * The access policy that checks origins, tokens and keys on the main port. Undefined while that
+   * port is closed.
+   */
   get access(): Access | undefined {
     return this.#policies[0]
   }
 
-  /** Whose fixed token or key is shown; undefined: none that a client could show here. */
+  /**
+   * Returns the holder of the static token or key in the headers, or undefined if they contain none
+   * that a client could use here.
+   */
   holderOf(headers: Readonly<Record<string, string>>): RemoteIdentity | undefined {
     return this.access?.holderOf(headers)
   }
 
-  /** Connections accepted since the start. */
+  /** The number of connections accepted since the start. */
   get connectionsTotal(): number {
     return this.#listeners.reduce((sum, listener) => sum + listener.connectionsTotal, 0)
   }
 
   /**
-   * Makes sure of a port, so that the node's id is known before the first connection.
-   * @throws PortAllocationError
+   * Claims a port if none is configured, so that the node's id is known before the first
+   * connection.
+   * @throws {PortAllocationError} If no port can be claimed.
    */
   async claimPort(): Promise<void> {
     if (this.#port !== 0) return
@@ -104,12 +111,14 @@ export class Listeners {
   }
 
   /**
-   * Binds every address; the port must have been claimed.
-   * @throws TransportError, CertificateError and others, with one line that says what to change
+   * Binds every address. The port must already have been claimed. On failure, rejects with
+   * `TransportError`, `CertificateError` or another error whose one-line message says what to
+   * change.
    */
   async open(accept: (connection: Connection) => void): Promise<void> {
     const { env, settings } = this.#deps
-    // Dials need them too, and would fail one by one.
+    // Check the TLS files up front. Outgoing connections need them too, and would otherwise fail
+    // one by one.
     const files = tlsFiles(settings)
     await proveTlsFiles(files)
     const { certFile } = files
@@ -131,8 +140,9 @@ export class Listeners {
   }
 
   /**
-   * Binds addresses together with the other processes of the machine, after {@link open}.
-   * @throws TransportError
+   * Binds the addresses that are shared with the machine's other processes. Call this after
+   * {@link open}.
+   * @throws {TransportError} If an address cannot be bound.
    */
   async share(urls: readonly string[], accept: (connection: Connection) => void): Promise<void> {
     const optionsOf = this.#optionsOf as (target: ListenTarget) => ListenOptions
@@ -141,8 +151,8 @@ export class Listeners {
   }
 
   /**
-   * Stops accepting, closes every connection, gives back the port. Safe after a failed
-   * {@link open}.
+   * Stops accepting, closes every connection and releases the port. It is safe to call after a
+   * failed {@link open}.
    */
   async close(): Promise<void> {
     const { log } = this.#deps.env
@@ -191,7 +201,8 @@ export class Listeners {
       peerTokens: settings.peerAuthTokens,
       peerApiKeys: settings.peerApiKeys,
       clientSecrets: settings.discoveryTenantCredentials.map(({ token }) => token),
-      // A node could pass on calls in any name.
+      // Credentials with limited rights are valid only for clients, because a node could forward
+      // calls under any name.
       clientNames: Object.keys(fabricLimits(settings.tokenRights)),
       requireClientCertificate,
       trustedProxies: settings.trustedProxies,
@@ -213,7 +224,7 @@ export class Listeners {
   }
 }
 
-/** The protocol of the main port, and so the scheme of the node's id. */
+/** Returns the protocol of the main port, which is also the scheme of the node's id. */
 export function mainProtocol({ tlsOnly }: Settings): 'ws' | 'wss' {
   return tlsOnly ? 'wss' : 'ws'
 }
@@ -234,7 +245,9 @@ export function connectionLimits(
   }
 }
 
-/** Own certificate and trusted authorities, where they are set. */
+/**
+ * Returns the files of the node's certificate and its trusted authorities, if they are configured.
+ */
 export function tlsFiles({
   tlsCaFile,
   tlsCertFile,
@@ -252,7 +265,7 @@ export function tlsFiles({
  * @internal
  */
 export function listenTarget(url: string): ListenTarget {
-  // URL knows host and port only of schemes it has heard of.
+  // `URL` parses host and port only for schemes that it knows.
   const { protocol, hostname, port } = new URL(
     url.replace(/^(wss?|tcps?):/i, (scheme) => (/^(wss|tcps):/i.test(scheme) ? 'https:' : 'http:')),
   )

@@ -1,10 +1,10 @@
 /**
- * Collects the notifications of one turn for subscribers that take batches, over all sessions of a
- * node.
+ * Collects the notifications of one event loop turn, across all sessions of a node, for subscribers
+ * that accept batches.
  *
- * A single publication does not wait. Subscribers that get the same messages share one encoding of
- * them. Sessions call {@link NotificationBatches.flush} before they send anything else, so no
- * answer or acknowledgement overtakes a notification.
+ * A single publication is sent without delay. Subscribers that receive the same messages share one
+ * encoding of them. Sessions call {@link NotificationBatches.flush} before they send anything else,
+ * so that no reply or acknowledgement overtakes a notification.
  */
 import { TurnCounter } from '../../base/index.ts'
 import { type Message, notificationRows, type Subscription } from '../../wire/index.ts'
@@ -13,23 +13,23 @@ import { type Notifier, OpenBatch } from './notifier.ts'
 const NO_MESSAGES: readonly Message[] = []
 
 export class NotificationBatches {
-  /** Those with an open batch, in the order in which they got their first message. */
+  /** The receivers with an open batch, in the order in which they got their first message. */
   #receivers: Notifier[] = []
   readonly #turn = new TurnCounter(() => {
     this.#latest = undefined
     this.flush()
   })
   /**
-   * The latest message of this turn, and whether it is sent at once. It counts once, however many
-   * subscribers it has.
+   * The latest message of this turn, and whether it is sent immediately. A message is counted once,
+   * however many subscribers it has.
    */
   #latest: Message | undefined
   #isLatestLone = false
-  /** The messages that were encoded last, and their rows. */
+  /** The messages that were encoded last, and their encoded rows. */
   #encoded = NO_MESSAGES
   #rows = ''
 
-  /** Sends a live message now, or by the end of the turn. */
+  /** Sends a live message, either immediately or by the end of the turn. */
   add(receiver: Notifier, message: Message, subscription: Subscription): void {
     if (!receiver.takesBatches || this.#isLone(message)) {
       receiver.send(message, subscription, 'live')
@@ -67,8 +67,8 @@ export class NotificationBatches {
         return
       }
     } catch {
-      // Nobody above would catch the error. Sent one by one, a message that causes it is logged and
-      // left out alone.
+      // No caller would catch the error. Sending the messages one by one logs and skips only the
+      // message that causes it.
     }
     for (const message of messages) receiver.send(message, subscription, 'live')
   }

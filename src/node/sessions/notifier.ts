@@ -1,5 +1,5 @@
 /**
- * Sends the notifications of one connection: one by one, or as the batches that
+ * Sends the notifications of one connection, either individually or in the batches that
  * notification-batches.ts collects.
  */
 import type { Connection } from '../../transport/index.ts'
@@ -16,11 +16,11 @@ import {
 } from '../../wire/index.ts'
 import type { SessionRecords } from './session-records.ts'
 
-/** Messages of one subscription that are not sent yet. */
+/** The messages of one subscription that have not been sent yet. */
 export class OpenBatch {
   readonly subscription: Subscription
   readonly messages: Message[]
-  /** Of the complete messages, which are longer than their rows. */
+  /** The total length of the complete messages, which are longer than their rows in a batch. */
   #characters: number
 
   constructor(first: Message, subscription: Subscription) {
@@ -29,7 +29,7 @@ export class OpenBatch {
     this.#characters = first.text.length
   }
 
-  /** False: the batch is full, or that of another subscription. */
+  /** Returns false if the batch is full or belongs to another subscription. */
   add(message: Message, subscription: Subscription): boolean {
     const characters = this.#characters + message.text.length
     const isFull = this.messages.length === BATCH_MESSAGES_MAX || characters > BATCH_CHARACTERS_MAX
@@ -41,13 +41,16 @@ export class OpenBatch {
 }
 
 export class Notifier {
-  /** The client has offered to take batches. */
+  /** True if the client has announced that it accepts batches. */
   takesBatches = false
-  /** A connection has one at most, so the messages of all its subscriptions keep their order. */
+  /**
+   * A connection has at most one open batch, so that messages stay in order across all its
+   * subscriptions.
+   */
   openBatch: OpenBatch | undefined
   readonly #connection: Connection
   readonly #records: Pick<SessionRecords, 'warnOnce'>
-  /** By subscription id. */
+  /** The encoded end of a notification, keyed by subscription id. */
   readonly #tails = new Map<string, { readonly id: string }>()
 
   constructor(connection: Connection, records: Pick<SessionRecords, 'warnOnce'>) {
@@ -55,7 +58,7 @@ export class Notifier {
     this.#records = records
   }
 
-  /** Leaves out a message that is too large for the connection, and logs that. */
+  /** A message that is too large for the connection is skipped and logged. */
   send(message: Message, subscription: Subscription, origin: NotificationOrigin): void {
     try {
       this.#connection.send(encodeNotification(message, this.#tailOf(subscription), origin))
@@ -66,12 +69,12 @@ export class Notifier {
     }
   }
 
-  /** @throws MessageTooLargeError */
+  /** @throws {MessageTooLargeError} If the batch is too large for the connection. */
   sendRows(rows: string, subscription: Subscription): void {
     this.#connection.send(encodeNotificationBatch(rows, this.#tailOf(subscription)))
   }
 
-  /** The subscription has ended, and its last batch was sent. */
+  /** Called after a subscription has ended and its last batch has been sent. */
   forget(subscriptionId: string): void {
     this.#tails.delete(subscriptionId)
   }

@@ -1,6 +1,6 @@
 /**
- * Everything that is published on a node: by clients, by the node itself, by running requests.
- * Decides what is admitted, and who gets it.
+ * Handles everything that is published on a node, whether by clients, by the node itself or by
+ * running requests. It decides which messages are admitted and who receives them.
  */
 
 import type { TokenRights } from '../../authorization/index.ts'
@@ -35,14 +35,14 @@ export interface PublicationsDeps {
   readonly exchange: Pick<Exchange, 'publish'>
   readonly tracer: Tracer
   readonly middleware: readonly PublishMiddleware[]
-  /** Undefined without monitoring. */
+  /** Undefined if monitoring is disabled. */
   readonly meters: Pick<Meters, 'published' | 'publishedByRequest'> | undefined
   readonly refusals: Pick<RefusalLedger, 'record'>
-  /** Undefined: every token may do all. */
+  /** Undefined if tokens have no restrictions. */
   readonly rights: Pick<TokenRights, 'demandPublish'> | undefined
 }
 
-/** The topic is not one the caller may publish on. */
+/** The caller is not allowed to publish on the topic. */
 class TopicRefusedError extends MpregError {
   override readonly name = 'TopicRefusedError'
   readonly code = 'topic_refused'
@@ -50,22 +50,23 @@ class TopicRefusedError extends MpregError {
 
 export class Publications {
   readonly #deps: PublicationsDeps
-  /** Undefined before the node has joined the fabric. */
+  /** Undefined until the node has joined the fabric. */
   #forwarding: Pick<PubsubForwarding, 'published' | 'batched'> | undefined
 
   constructor(deps: PublicationsDeps) {
     this.#deps = deps
   }
 
-  /** From now on messages go to subscribers of other nodes, too. */
+  /** From now on, messages are also forwarded to subscribers on other nodes. */
   join(forwarding: Pick<PubsubForwarding, 'published' | 'batched'>): void {
     this.#forwarding = forwarding
   }
 
   /**
-   * Publishes for a client unless the topic or a hook forbids it. `accepted` runs after the
-   * deliveries and before the hooks that only watch.
-   * @throws TopicRefusedError, RpcError 403, or whatever a hook throws
+   * Publishes for a client, unless the topic rules or a hook forbid it. `accepted` runs after the
+   * deliveries and before the `after` hooks. An error that a `before` hook throws is rethrown.
+   * @throws {TopicRefusedError} If the topic is invalid or reserved.
+   * @throws {RpcError} With code 403 if the caller may not publish on the topic.
    */
   publish(message: Message, caller: Caller, accepted?: (deliveries: number) => void): void {
     const { middleware } = this.#deps
@@ -77,8 +78,8 @@ export class Publications {
   }
 
   /**
-   * Publishes the messages of a batch, each by the rules of {@link publish}.
-   * @param refused called for each one that is not published
+   * Publishes the messages of a batch, applying the rules of {@link publish} to each.
+   * @param refused Called for each message that is not published.
    */
   publishBatch(
     messages: PublishBatch['messages'],
@@ -98,15 +99,18 @@ export class Publications {
     else this.#forwarding.batched(publishAll)
   }
 
-  /** Publishes for the node itself; the number of subscriptions here that got the message. */
+  /**
+   * Publishes for the node itself. Returns the number of local subscriptions that received the
+   * message.
+   */
   own(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
     const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
     return this.#deliver(tracedMessage(message, headers))
   }
 
   /**
-   * The same for what a node publishes of its own accord: not counted among the operations it
-   * serves, whose error rate it would thin out.
+   * Publishes a notice that the node generates on its own. It is not counted as an operation,
+   * because that would dilute the error rate.
    */
   notice(message: Message): number {
     const deliveries = this.#deps.exchange.publish(message)
@@ -115,8 +119,8 @@ export class Publications {
   }
 
   /**
-   * Publishes a record of a running request as its caller would: what the caller may not publish is
-   * left out.
+   * Publishes an intermediate result of a running request with its caller's rights. A result that
+   * the caller may not publish is skipped.
    */
   record(
     requestId: string,
@@ -161,7 +165,10 @@ export class Publications {
     return { topic, timestamp, messageId, publisher, text }
   }
 
-  /** @throws TopicRefusedError, RpcError 403 */
+  /**
+   * @throws {TopicRefusedError} If the topic is invalid or reserved.
+   * @throws {RpcError} With code 403 if the caller may not publish on the topic.
+   */
   #demandTopic(topic: string, caller: Caller): void {
     const { refusals, rights, settings } = this.#deps
     const isReserved = settings.pubsubReservedTopicsProtected && topic.startsWith('mpreg.')
@@ -180,8 +187,8 @@ export class Publications {
   }
 
   /**
-   * Delivers a message to subscribers here, then sends it to those of other nodes; returns the
-   * number of the former.
+   * Delivers a message to local subscribers, then forwards it to those on other nodes. Returns the
+   * number of local deliveries.
    */
   #deliver(message: Message): number {
     const { env, exchange, meters, tracer } = this.#deps

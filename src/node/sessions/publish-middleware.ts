@@ -1,11 +1,10 @@
 /**
- * Hooks around publications that clients make, for the user's own logging, authorisation and
- * metrics.
+ * Hooks around publications by clients, for your own logging, authorisation and metrics.
  *
- * Hooks run in registration order. `before` is synchronous, so that publications of a connection
- * keep their order: what needs to wait (a database, a token service) is decided when the connection
- * opens, or looked up from a copy in memory. `after` and `error` see the outcome and cannot change
- * it; they are not awaited.
+ * Hooks run in registration order. `before` is synchronous, so that a connection's publications
+ * stay in order. Decide anything that needs I/O, such as a database or a token service, when the
+ * connection opens, or look it up in an in-memory copy. `after` and `error` see the outcome but
+ * cannot change it, and are not awaited.
  */
 import { isThenable } from '../../base/index.ts'
 import type { Caller } from '../../rpc/index.ts'
@@ -13,12 +12,13 @@ import { InvalidOptionError, type Message } from '../../wire/index.ts'
 
 export interface PublishMiddleware {
   /**
-   * Throwing refuses the publication: its text becomes the error of the acknowledgement. Returning
-   * a promise refuses it, too.
+   * Throw to refuse the publication. The error's text becomes the error in the acknowledgement.
+   * Returning a promise also refuses the publication.
    */
   before?(message: Message, context: { readonly caller: Caller }): void
   /**
-   * This hook and the next two may be async. They are not awaited, and their results are ignored.
+   * Called after a publication was delivered. `after`, `error` and `failed` may be async. They are
+   * not awaited, and their results are ignored.
    */
   after?(
     message: Message,
@@ -27,8 +27,8 @@ export interface PublishMiddleware {
   /** Called when a `before` hook refuses a publication. */
   error?(message: Message, context: { readonly caller: Caller; readonly error: unknown }): unknown
   /**
-   * Called when one of the other hooks here throws or rejects where that refuses nothing any more.
-   * Its own failure is dropped.
+   * Called when another hook of this middleware throws or rejects too late to refuse the
+   * publication. An error from this hook itself is ignored.
    */
   failed?(error: unknown): unknown
 }
@@ -36,8 +36,9 @@ export interface PublishMiddleware {
 const HOOKS = ['before', 'after', 'error', 'failed'] as const
 
 /**
- * Hooks under other names would never run, and what they guard stand open.
- * @throws InvalidOptionError
+ * Checks that middleware has at least one known hook. A misnamed hook would never run, leaving
+ * whatever it guards unprotected.
+ * @throws {InvalidOptionError} If there is no known hook, or a hook is not a function.
  */
 export function checkHooks(where: 'calls' | 'publications', middleware: object): void {
   const hooks = HOOKS.map(
@@ -49,7 +50,10 @@ export function checkHooks(where: 'calls' | 'publications', middleware: object):
   )
 }
 
-/** @throws what a hook threw to refuse the publication; TypeError when a hook returned a promise */
+/**
+ * Runs the `before` hooks, and rethrows the error with which a hook refuses the publication.
+ * @throws {TypeError} If a hook returns a promise.
+ */
 export function runBefore(
   middleware: readonly PublishMiddleware[],
   message: Message,
@@ -79,8 +83,8 @@ export function runAfter(
 }
 
 /**
- * Calls a hook without awaiting it; a failure, at once or later, goes to `failed` of the same
- * hooks.
+ * Calls a hook without awaiting it. If it throws or rejects, the error goes to the `failed` hook of
+ * the same middleware.
  */
 function watch(hooks: PublishMiddleware, hook: () => unknown): void {
   settle(hook, (error) =>

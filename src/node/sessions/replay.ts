@@ -1,15 +1,15 @@
-/** The backlog of a new subscription on its way to the client. Live messages line up behind it. */
+/** Replays the backlog of a new subscription to the client. Live messages are queued behind it. */
 import { withMissed } from '../../pubsub/index.ts'
 import type { Message, Subscription } from '../../wire/index.ts'
 
-/** Live messages that may line up. */
+/** The maximum number of live messages that may be queued. */
 const LIVE_MAX = 100_000
 
 export class Replay {
   readonly subscription: Subscription
   /** Missed messages first, then live ones. */
   #queue: Message[]
-  /** How many of the queue were published before the subscription. */
+  /** How many of the queued messages were published before the subscription began. */
   #missed: number
   #sent = 0
   #liveCharacters = 0
@@ -24,12 +24,14 @@ export class Replay {
     return this.#sent === this.#queue.length
   }
 
-  /** Of the live messages that wait. */
+  /** The total length of the queued live messages. */
   get liveCharacters(): number {
     return this.#liveCharacters
   }
 
-  /** Adds what other nodes have. Only before the first call of {@link next}. */
+  /**
+   * Adds missed messages from other nodes. Call this only before the first call of {@link next}.
+   */
   addMissed(others: readonly Message[]): void {
     const live = this.#queue.slice(this.#missed)
     const missed = withMissed(this.#queue.slice(0, this.#missed), live, others)
@@ -37,7 +39,7 @@ export class Replay {
     this.#queue = [...missed, ...live]
   }
 
-  /** @returns false: more live messages wait than may */
+  /** @returns False if the queued live messages now exceed a limit. */
   addLive(message: Message, charactersMax: number): boolean {
     this.#queue.push(message)
     this.#liveCharacters += message.text.length
@@ -45,7 +47,7 @@ export class Replay {
     return waiting <= LIVE_MAX && this.#liveCharacters <= charactersMax
   }
 
-  /** Takes the next message out of the queue. Only while it is not done. */
+  /** Takes the next message from the queue. Call this only while `isDone` is false. */
   next(): { readonly message: Message; readonly origin: 'backlog' | 'live' } {
     const isLive = this.#sent >= this.#missed
     const message = this.#queue[this.#sent++] as Message

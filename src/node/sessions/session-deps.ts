@@ -13,19 +13,19 @@ import type { NotificationBatches } from './notification-batches.ts'
 import type { Publications } from './publications.ts'
 import type { SessionRecords } from './session-records.ts'
 
-/** What the sessions of one node share. */
+/** The dependencies that all sessions of one node share. */
 export interface SessionDeps {
   readonly env: Env
   readonly settings: Settings
   readonly topics: SessionTopics
   readonly visibility: Pick<Visibility, 'rights' | 'viewers'>
-  /** What systems do with frames of clients, by role. */
+  /** The systems' handlers for client frames, keyed by role. */
   readonly roles: Systems['roles']
   readonly records: SessionRecords
   readonly fabric: SessionFabric
 }
 
-/** Publish and subscribe at this node. */
+/** The components for publishing and subscribing on this node. */
 interface SessionTopics {
   readonly exchange: Exchange
   readonly publications: Publications
@@ -35,12 +35,17 @@ interface SessionTopics {
 /** The rest of the fabric, as sessions use it. */
 export interface SessionFabric {
   readonly presence: NodePresence
-  /** Runs requests, those of other clusters by the rules for them. */
+  /** Runs requests, applying the admission rules to those from other clusters. */
   readonly requests: Pick<AdmittedRequests, 'abandon' | 'execute'>
-  /** Called when a connection brings a frame that only nodes send. */
+  /** Called when a connection delivers a frame that only nodes send. */
   acceptPeer(connection: Connection, isTenant: boolean): AcceptedPeer
-  /** Resolves when linked nodes know of what has changed here; undefined: there are none. */
+  /**
+   * Resolves when the linked nodes know of this node's latest changes. Returns undefined if there
+   * are no linked nodes.
+   */
   synced(): Promise<void> | undefined
-  /** The backlog that other nodes have for a subscription which they know. */
+  /**
+   * Fetches the backlog that other nodes have for a subscription, once they know the subscription.
+   */
   readonly backlog: Pick<SharedBacklog, 'ask'>
 }

@@ -1,6 +1,6 @@
 /**
- * Counts what comes in over all sessions of a node, and logs what is wrong with it: once per peer
- * and interval.
+ * Counts the incoming frames of all sessions of a node, and logs problems with them at most once
+ * per peer and interval.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { Subscriber } from '../../pubsub/index.ts'
@@ -11,21 +11,22 @@ import type { Meters } from '../monitoring/meters.ts'
 /** A connection that was accepted and is open. */
 export interface OpenSession extends Subscriber {
   readonly connection: Connection
-  /** Whether the other side is a node, and has said so. */
+  /** Whether the other side has identified itself as a node. */
   readonly isPeer: boolean
-  /** Which node it is, or the address of a client. */
+  /** The other node's id, or the client's address. */
   readonly remote: string
-  /** Waits for the other side. */
+  /** The number of bytes waiting to be sent to the other side. */
   readonly bufferedBytes: number
-  /** Unix seconds. */
+  /** When the connection was opened, in Unix seconds. */
   readonly connectedAt: number
-  /** Its requests that are not answered. */
+  /** The connection's unanswered requests. */
   readonly inFlight: { readonly size: number }
   /**
-   * In a machine of several processes, further requests may wait here or run in another process.
+   * On a machine with several processes, further requests may be queued here or running in another
+   * process.
    */
   readonly machineCalls?: { readonly hasDeferred: boolean } | undefined
-  /** Gives up its requests, and closes the connection with this reason. */
+  /** Abandons the connection's requests and closes it with the given reason. */
   disconnect(reason: string): void
 }
 
@@ -33,7 +34,7 @@ export interface SessionRecordsDeps {
   readonly env: Pick<Env, 'clock' | 'log'>
   readonly open: Set<OpenSession>
   readonly refusals: Pick<RefusalLedger, 'record'>
-  /** Undefined: nothing is measured. */
+  /** Undefined if monitoring is disabled. */
   readonly meters: Pick<Meters, 'subscribed'> | undefined
 }
 
@@ -42,19 +43,19 @@ export interface FrameCounters {
   publish: number
   subscribe: number
   unsubscribe: number
-  /** Frames of other nodes. */
+  /** Frames from other nodes. */
   peer: number
-  /** Frames for systems, by their own roles. */
+  /** Frames with a role that one of the systems handles. */
   system: number
-  /** Frames of a role this node does not serve. */
+  /** Frames with a role that this node does not handle. */
   unknownRole: number
-  /** Not JSON, not an object, not UTF-8, or not what the role demands. */
+  /** Frames that are not UTF-8, not JSON, not an object, or invalid for their role. */
   malformed: number
   /** Answers that were too large for the connection and were replaced by an error. */
   oversizedAnswers: number
 }
 
-/** A peer that keeps sending bad frames is logged once in this time. */
+/** A peer that keeps sending bad frames is logged once per this interval. */
 const LOG_INTERVAL_MS = 10_000
 
 export class SessionRecords {
@@ -84,12 +85,12 @@ export class SessionRecords {
     this.#once.log(`${kind} ${label}`, (more) => this.log.warn(`${line}${more}`))
   }
 
-  /** A client subscribed or unsubscribed; false: it could not. */
+  /** Records a client's attempt to subscribe or unsubscribe. `ok` is false if it failed. */
   subscribed(ok: boolean): void {
     this.#deps.meters?.subscribed(ok)
   }
 
-  /** @param nodeId of the other side, if it was a linked node */
+  /** @param nodeId The id of the other side, if it was a linked node. */
   closed(session: OpenSession, error: Error | undefined, nodeId: string | undefined): void {
     const { open, refusals } = this.#deps
     open.delete(session)

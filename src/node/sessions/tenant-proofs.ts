@@ -1,8 +1,8 @@
 /**
- * Tenants of calls that go to other nodes. A node takes another's word for nothing here: with the
- * name of the tenant travels a proof that whoever sent the call holds the tenant's credential,
- * which both nodes have in their settings. Whoever can make the proof could as well show the
- * credential. It is good for one command of one request.
+ * Proves the tenant of calls that go to other nodes. A node does not simply trust another node's
+ * claim. The tenant's name is sent with a proof that the sender holds the tenant's credential,
+ * which both nodes have in their settings. Anyone who can create the proof could equally present
+ * the credential. A proof is valid for one command of one request.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { TenantProofs } from '../../rpc/index.ts'

@@ -1,6 +1,6 @@
 /**
- * Publish, subscribe and presence on one connection: carries out their frames in order, and sends
- * the notifications.
+ * Handles publish, subscribe and presence on one connection. It processes their frames in order and
+ * sends the notifications.
  */
 import type { Subscriber } from '../../pubsub/index.ts'
 import { type Caller, knownIdentity } from '../../rpc/index.ts'
@@ -39,29 +39,35 @@ interface Owner extends Subscriber {
   readonly bufferedBytes: number
 }
 
-/** The session's ways to answer, which count and limit errors for all its frames. */
+/**
+ * The session's methods for replying. They count and rate-limit errors across all of the session's
+ * frames.
+ */
 interface Answers {
   send(text: string): void
-  /** Answers a frame that was not carried out. */
+  /** Answers a frame that could not be processed. */
   refuse(frame: Frame, error: unknown): void
   reasonOf(error: unknown): string
 }
 
 /**
- * A replay rests while so much is waiting in the connection, far below what makes a slow consumer,
- * bytes.
+ * A replay pauses while more than this is buffered in the connection. The value is far below the
+ * slow consumer limit.
  */
 const REPLAY_BUFFER_BYTES = 256 * 1024
 const REPLAY_PAUSE_MS = 5
 
 export class TopicSession {
-  /** Why this side closed the connection, where the connection itself does not know. */
+  /**
+   * The reason why this side closed the connection, for cases in which the connection itself does
+   * not know it.
+   */
   closeError: SlowConsumerError | undefined
   readonly #owner: Owner
   readonly #deps: SessionDeps
   readonly #answers: Answers
   readonly #notifier: Notifier
-  /** By subscription id. */
+  /** The running replays, keyed by subscription id. */
   readonly #replays = new Map<string, Replay>()
 
   constructor(owner: Owner, deps: SessionDeps, answers: Answers) {
@@ -71,7 +77,7 @@ export class TopicSession {
     this.#notifier = new Notifier(owner.connection, deps.records)
   }
 
-  /** Of the live messages that wait behind a replay. */
+  /** The total length of the live messages that are queued behind replays. */
   get heldCharacters(): number {
     let characters = 0
     for (const { liveCharacters } of this.#replays.values()) characters += liveCharacters
@@ -108,7 +114,9 @@ export class TopicSession {
     }
   }
 
-  /** Whether a frame offers batches, and the largest batch fits into a message. */
+  /**
+   * Whether the frame asks for batches, and the largest batch fits within the message size limit.
+   */
   #agreesToBatches(frame: Frame): boolean {
     return frame.batches === true && this.#deps.settings.clientMessageBytesMax >= BATCH_LIMIT_BYTES
   }
@@ -139,8 +147,8 @@ export class TopicSession {
         if (missed.length > 0) this.#continueReplay(this.#holdBack(subscription, missed))
         return
       }
-      // The client's next publication may go to another node: that must know the subscription
-      // before the answer. Live messages wait until then.
+      // The client's next publication may go to another node, which must know the subscription
+      // before it is acknowledged. Live messages are held back until then.
       const replay = this.#holdBack(subscription, missed)
       void synced.then(() => {
         this.#answers.send(encodeAck(u, true, null))
@@ -159,7 +167,7 @@ export class TopicSession {
     }
   }
 
-  /** The acknowledgement follows the first report, which has all members. */
+  /** The acknowledgement is sent after the first report, which lists all members. */
   watchPresence(frame: Frame): void {
     const { fabric, records, visibility } = this.#deps
     records.counters.subscribe++
@@ -174,8 +182,8 @@ export class TopicSession {
           this.#owner.connection.send(encodeNotification(report, tail, 'live'))
           if (isFirst) this.#answers.send(encodeAck(u, true, null))
         } catch (error) {
-          // A watch must have no gap. A client that reconnects asks for all members, and learns why
-          // it can not have them.
+          // A watch must not miss any change, so it ends here. A client that reconnects asks for
+          // the full member list, and then learns why it cannot have it.
           fabric.presence.unwatch(this.#owner, id)
           const why = `the members of ${topic} do not fit into one message: ${errorLine(error)}`
           if (isFirst) this.#answers.send(encodeAck(u, false, why))
@@ -224,17 +232,20 @@ export class TopicSession {
     this.#owner.connection.close(1013, this.closeError.message)
   }
 
-  /** From now on, live messages of the subscription wait until those it missed are sent. */
+  /**
+   * From now on, the subscription's live messages are held back until its missed messages have been
+   * sent.
+   */
   #holdBack(subscription: Subscription, missed: Message[]): Replay {
     const replay = new Replay(subscription, missed)
     this.#replays.set(subscription.subscriptionId, replay)
     return replay
   }
 
-  /** Sends missed messages as fast as the connection takes them. */
+  /** Sends missed messages as fast as the connection accepts them. */
   #continueReplay(replay: Replay): void {
     const { subscription } = replay
-    // Ended, or replaced by a subscription of the same id.
+    // The subscription has ended, or was replaced by another with the same id.
     if (this.#replays.get(subscription.subscriptionId) !== replay) return
     this.#deps.topics.batches.flush()
     while (!replay.isDone) {

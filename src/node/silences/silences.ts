@@ -1,9 +1,9 @@
 /**
- * What is planned work, and until when, as all nodes know it: a node that starts learns it from its
- * first neighbour, and from its storage if it has one.
+ * The silences that mark planned work, and their expiry times, shared by all nodes. A starting node
+ * learns them from its first neighbour, and from its storage if it has one.
  *
- * There is one silence for each thing, and the latest counts. So it can be made longer, and one
- * that was ended stays ended, also if a node sends an earlier one later.
+ * Each subject has one silence, and the latest version wins. A silence can therefore be extended,
+ * and one that was ended stays ended even if a node later sends an older version.
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../storage/index.ts'
@@ -19,9 +19,9 @@ import {
 import { RecordExchange } from '../exchange/record-exchange.ts'
 
 const SECONDS_MAX = SILENCE_MINUTES_MAX * 60
-/** By which clocks may differ, s. */
+/** The tolerated difference between node clocks. */
 const CLOCK_SKEW_SECONDS = 300
-/** Things silenced within a week. */
+/** The maximum number of subjects that can be silenced within a week. */
 const SILENCES_MAX = 1_000
 const NAMESPACE = 'silences'
 
@@ -29,8 +29,8 @@ export class Silences {
   readonly #host: Pick<SystemHost, 'env' | 'storage'>
   readonly #log: LogScope
   /**
-   * By what they silence; also those that are over, for as long as a node that was away may send an
-   * earlier one.
+   * The silences, keyed by subject. Expired ones are kept for as long as a node that was
+   * unreachable might still send an older version.
    */
   readonly #silences = new Map<string, Silence>()
   readonly #observers = new Set<() => void>()
@@ -41,7 +41,7 @@ export class Silences {
     this.#log = host.env.log.scope('fabric.alerting')
   }
 
-  /** The one that ends first comes first; at all nodes in the same order. */
+  /** Returns the active silences, ordered by expiry. The order is the same on all nodes. */
   running(): readonly Silence[] {
     const now = this.#host.env.clock.wall()
     return [...this.#silences.values()]
@@ -54,13 +54,14 @@ export class Silences {
   }
 
   /**
-   * @param until now or earlier: ends the silence.
-   * @throws Error (by way of the promise) where no more can be remembered
+   * Creates or replaces a silence. An `until` of now or earlier ends it. Rejects with an error if
+   * no more silences can be stored.
    */
   async set(silence: Omit<Silence, 'at'>): Promise<void> {
     const now = this.#host.env.clock.wall()
     const { at = 0 } = this.#silences.get(keyOf(silence)) ?? {}
-    // The clock of whoever silenced it before may be ahead.
+    // The new version must be later than the previous one, whose author's clock may have been
+    // ahead.
     const latest = { ...silence, by: silence.by.slice(0, SILENCER_MAX), at: Math.max(now, at + 1) }
     const learned = this.#learn([latest])
     if (learned.length === 0)
@@ -72,8 +73,8 @@ export class Silences {
   }
 
   /**
-   * Calls back when something is silenced, or a silence is ended, here or elsewhere. Not when one
-   * ends by itself.
+   * Calls the observer when a silence is set or ended on any node. It is not called when a silence
+   * expires.
    */
   observe(observer: () => void): Cancel {
     this.#observers.add(observer)
@@ -81,8 +82,8 @@ export class Silences {
   }
 
   /**
-   * Takes up what earlier runs kept.
-   * @throws StorageError (by way of the promise)
+   * Loads the silences that earlier runs stored. Rejects with `StorageError` if they cannot be
+   * read.
    */
   async restore(): Promise<void> {
     const keys = this.#keys()
@@ -111,7 +112,8 @@ export class Silences {
       frames: {
         'fabric-silences': (from, { payload }) => {
           const silences = readSilences(payload)
-          // The rules for other clusters name it as they name other actions: `node_silence`.
+          // The rules for other clusters refer to silencing by its action name, such as
+          // `node_silence`.
           const cluster = links.clusterOf(from) ?? null
           const allowed = new Set(
             [...new Set(silences.map(({ subject }) => subject))].filter(
@@ -132,7 +134,7 @@ export class Silences {
     this.#exchange?.stop()
   }
 
-  /** @returns those that count from now on */
+  /** @returns The silences that were accepted as the latest version. */
   #learn(silences: readonly Silence[]): readonly Silence[] {
     const now = this.#host.env.clock.wall()
     for (const [key, { at }] of this.#silences)

@@ -1,6 +1,6 @@
 /**
- * Silences for planned work, as a system of a node. Each node has it: also one that is not
- * monitored passes them on.
+ * The system for silences during planned work. Every node has it, so that even a node without
+ * monitoring forwards them.
  */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import type { Silences } from './silences.ts'

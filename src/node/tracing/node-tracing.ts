@@ -1,6 +1,6 @@
 /**
- * The tracer of a node, and where its spans go: to the collector of its settings, or else to
- * whatever OpenTelemetry SDK the application has registered, be it later than the node was started.
+ * Creates a node's tracer. Its spans go to the configured collector. Without one, they go to the
+ * OpenTelemetry SDK that the application registers, even if it does so after the node has started.
  */
 
 import { type Env, isOpenTelemetryRegistered } from '../../base/index.ts'
@@ -40,7 +40,7 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
     recorder = otlp.recorder
   }
 
-  /** Joins the application's SDK. */
+  /** Connects to the application's OpenTelemetry SDK. */
   async function join(): Promise<void> {
     const api = await import('@opentelemetry/api')
     recorder = createOpenTelemetryRecorder({
@@ -50,8 +50,8 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
   }
 
   /**
-   * Looks whether there is an SDK by now; the first requests after that go untraced, while the API
-   * is loaded.
+   * Checks whether an SDK has been registered by now. The first requests after that are not traced,
+   * because the API is still loading.
    */
   function look(): SpanRecorder | undefined {
     if (recorder === undefined && settings.otlpEndpoint === null && isOpenTelemetryRegistered())
@@ -61,7 +61,7 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
 
   return {
     tracer: createTracer({ clock: env.clock, node: nodeId, recorder: look }),
-    /** Undefined: there is nothing to wait for. */
+    /** Returns undefined if there is nothing to wait for. */
     start() {
       if (settings.otlpEndpoint !== null) return openCollector(settings.otlpEndpoint)
       look()
@@ -70,7 +70,7 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
     async stop() {
       await otlp?.stop()
     },
-    /** What became of spans that were sent to a collector; undefined without one. */
+    /** Returns the export counters, or undefined if no collector is configured. */
     snapshot: () => otlp?.snapshot(),
   }
 }

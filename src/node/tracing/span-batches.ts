@@ -1,28 +1,31 @@
 /**
- * Spans on their way to an exporter: gathered in bodies of requests, sent one after another, and
- * counted when there are more than the exporter takes.
+ * Batches spans for an exporter. Spans are collected into request bodies, which are sent one after
+ * another. Spans that the exporter cannot keep up with are counted as lost.
  *
- * They are written into the body some at a time: often enough that they do not outlive the young
- * generation of the heap, as what waits for a request would, and so many at once that the code
- * which does it is warm.
+ * Spans are written into the body in small groups. The groups are small enough that the spans do
+ * not outlive the heap's young generation, as they would if they waited for a whole request, and
+ * large enough that the serialization code is warm.
  */
 import type { Timers } from '../../base/index.ts'
 import type { EndedSpan } from '../../telemetry/index.ts'
 
 export interface SpanBatchesOptions {
-  /** What stands before and after the spans of a request, which are separated by commas. */
+  /** The text before and after the comma-separated spans of a request. */
   readonly head: string
   readonly tail: string
-  /** Of a request. */
+  /** The limits of one request. */
   readonly spansMax: number
   readonly bytesMax: number
-  /** Requests that wait; spans beyond them are lost, and so is one that is too large for any. */
+  /**
+   * The maximum number of waiting requests. Further spans are lost, as is a span that is too large
+   * for any request.
+   */
   readonly batchesMax: number
-  /** Spans that are written at once. */
+  /** How many spans are serialized together. */
   readonly writtenAtOnce: number
-  /** Longest wait of a span, while the exporter keeps up, milliseconds. */
+  /** The longest time that a span waits, as long as the exporter keeps up. */
   readonly intervalMs: number
-  /** Resolves when the batch is done with, taken or not. Must not reject. */
+  /** Resolves when the batch is finished, whether or not it was accepted. Must not reject. */
   readonly send: (batch: SpanBatch) => Promise<void>
   readonly onLost: (spans: number) => void
 }
@@ -32,15 +35,15 @@ export interface SpanBatch {
   readonly spans: number
 }
 
-/** Bytes of UTF-8 for a unit of a string, at most. */
+/** The maximum number of UTF-8 bytes for one UTF-16 code unit. */
 const BYTES_PER_UNIT = 3
 
 export function createSpanBatches(timers: Timers, options: SpanBatchesOptions) {
   const { batchesMax, bytesMax, head, intervalMs, onLost, send, spansMax, tail, writtenAtOnce } =
     options
-  /** Full ones. */
+  /** Completed batches that are waiting to be sent. */
   let waiting: SpanBatch[] = []
-  /** Not written yet. */
+  /** Spans that have ended but are not serialized yet. */
   let ended: EndedSpan[] = []
   let body = Buffer.alloc(0)
   let used = 0
@@ -106,7 +109,7 @@ export function createSpanBatches(timers: Timers, options: SpanBatchesOptions) {
       ended.push(span)
       if (ended.length >= writtenAtOnce) writeEnded()
     },
-    /** Sends all there is. Spans that end after that are lost. */
+    /** Sends all remaining spans. Spans that end afterwards are lost. */
     async stop() {
       isStopped = true
       stopTimer()

@@ -1,6 +1,6 @@
 /**
- * Functions of every node, whatever systems it has. Their function id equals their name: other
- * nodes drop them otherwise.
+ * The functions that every node has, whatever its systems. Their function id must equal their name,
+ * or other nodes drop them.
  */
 import type { PeerViews } from '../../fabric/index.ts'
 import type { Call } from '../../rpc/index.ts'
@@ -8,9 +8,9 @@ import type { SystemFunction } from '../../systems/contract/index.ts'
 import { encodeJson, RawJson } from '../../wire/index.ts'
 
 /**
- * @param views of the other nodes; they are there once the node has started
- * @param monitoringUrl of this node's monitoring service; null without one
- * @param isFromWeb whether a connection came through a web server of the program
+ * @param views Returns the views of the other nodes, which exist once the node has started.
+ * @param monitoringUrl Returns the URL of this node's monitoring service, or null if it has none.
+ * @param isFromWeb Whether a connection came through one of the application's web servers.
  */
 export function builtins(
   views: () => PeerViews,
@@ -41,8 +41,8 @@ export function builtins(
     {
       name: 'cluster_map',
       run({ caller }: Call) {
-        // The addresses of the nodes are not public. Clients of every release stay at their seeds
-        // when a map names no nodes.
+        // The nodes' addresses are not public. Clients of every release keep using their seeds when
+        // the map lists no nodes.
         if (isFromWeb(caller.connectionId)) return { nodes: [], seeds_only: true }
         const url = monitoringUrl()
         return { ...views().clusterMap(), ...(url !== null && { monitoring_url: url }) }

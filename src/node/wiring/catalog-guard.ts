@@ -1,4 +1,4 @@
-/** Decides which entries of other nodes the catalog takes, and records those that it refuses. */
+/** Decides which entries of other nodes the catalog accepts, and records those that it refuses. */
 import { nameSet } from '../../base/index.ts'
 import {
   type CatalogDeps,
@@ -11,7 +11,7 @@ import type { FunctionEntry, QueueEntry, ServiceEntry, TopicEntry } from '../../
 import { clustersAdmitted } from '../sessions/admitted-peers.ts'
 import type { NodeHost } from './node-host.ts'
 
-/** @param isDeparted whether a process has said goodbye */
+/** @param isDeparted Whether a process has announced its departure. */
 export function createCatalogGuard(
   { foreign, refusals, settings, visibility }: NodeHost,
   isDeparted: Peers['departures']['isDeparted'],
@@ -44,7 +44,7 @@ export function createCatalogGuard(
   }
 }
 
-/** What people call an entry. */
+/** Returns an entry's display name. */
 function entryName(kind: CatalogKind, entry: CatalogEntry): string {
   if (kind === 'functions') return (entry as FunctionEntry).identity.name
   if (kind === 'queues') return (entry as QueueEntry).queue_name

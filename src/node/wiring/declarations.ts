@@ -1,6 +1,6 @@
 /**
- * What follows from the definitions of systems without a node: which are loaded, and what they
- * declare together.
+ * Everything that can be derived from system definitions without a node: which systems are loaded,
+ * and their combined declarations.
  */
 import { type BuiltinFunctions, createBuiltinFunctions } from '../../rpc/index.ts'
 import type { Settings, Subsystem } from '../../settings/index.ts'
@@ -16,13 +16,15 @@ import { definitions } from '../definitions.ts'
 
 type Create = (host: SystemHost) => System
 
-/** What loaded definitions create their systems with. */
+/** The factory function of each loaded definition. */
 const loaded = new WeakMap<SystemDefinition, Create>()
 
-/** Those loaded for nodes with any settings. */
+/** The definitions that were loaded in full, so that they work with any settings. */
 const loadedWhole = new WeakSet<SystemDefinition>()
 
-/** Loads the code of systems, of a node those that are on. */
+/**
+ * Loads the code of systems. If settings are given, only the systems that they enable are loaded.
+ */
 export async function loadSystems(
   all: readonly SystemDefinition[] = definitions,
   settings?: Settings,
@@ -37,13 +39,13 @@ export async function loadSystems(
   )
 }
 
-/** Creates a system for a node; undefined: the settings switch it off. */
+/** Creates a system for a node. Returns undefined if the settings disable it. */
 export function createdSystem(definition: SystemDefinition, host: SystemHost): System | undefined {
   if (definition.isOn?.(host.settings) === false) return undefined
   return definition.create?.(host) ?? (loaded.get(definition) as Create)(host)
 }
 
-/** Parts of the settings table that every node has. */
+/** The sections of the settings table that apply to every node. */
 const HOST_SUBSYSTEMS: readonly Subsystem[] = [
   'node',
   'logging',
@@ -59,10 +61,10 @@ const HOST_SUBSYSTEMS: readonly Subsystem[] = [
   'management',
 ]
 
-/** What the definitions of a node say together. */
+/** The combined declarations of a node's system definitions. */
 export interface Declarations {
   readonly definitions: readonly SystemDefinition[]
-  /** Settings of others have no effect. */
+  /** The subsystems that the node has. Settings of any other subsystem have no effect. */
   readonly subsystems: ReadonlySet<Subsystem>
   readonly logScopes: LogScopes
   readonly builtins: BuiltinFunctions
@@ -73,8 +75,8 @@ export interface Declarations {
 }
 
 /**
- * @param own systems of the user, after those of every node.
- * @throws InvalidOptionError
+ * @param own The user's systems, which come after the built-in ones.
+ * @throws {InvalidOptionError} If one of the user's definitions is invalid.
  */
 export function declarationsOf(own: readonly SystemDefinition[] = []): Declarations {
   checkDefinitions(own)
@@ -90,10 +92,13 @@ export function declarationsOf(own: readonly SystemDefinition[] = []): Declarati
   }
 }
 
-/** Kinds of explanations that every node has. */
+/** The kinds of explanation that every node has. */
 const HOST_KINDS = ['function', 'route', 'peer', 'topic']
 
-/** @throws InvalidOptionError naming the first system that can not be one of a node, and why */
+/**
+ * @throws {InvalidOptionError} If a definition is invalid. The error names the first such system
+ *   and the reason.
+ */
 function checkDefinitions(own: readonly SystemDefinition[]): void {
   if (!Array.isArray(own))
     throw new InvalidOptionError("option 'systems' of a node must be a list of system definitions")
@@ -133,9 +138,9 @@ function checkDefinitions(own: readonly SystemDefinition[]): void {
 const titleOf = ({ name, subject }: ActionDefinition): string => `${subject} ${name}`
 
 /**
- * Their names are parts of paths.
- * @param known those of others, to which these are added.
- * @throws InvalidOptionError
+ * Validates action names, which become parts of URL paths.
+ * @param known The actions of other systems. This system's actions are added to the set.
+ * @throws {InvalidOptionError} If a name is invalid or already taken.
  */
 function checkActions(
   system: string,

@@ -1,13 +1,13 @@
 /**
- * Dials that failed, for those who ask why; a credential that was refused is worth a line, as no
- * later attempt mends it.
+ * Records failed dials for later diagnosis. A refused credential is also logged, because retrying
+ * cannot fix it.
  */
 import type { Env } from '../../base/index.ts'
 import { logOncePer, type RefusalLedger } from '../../telemetry/index.ts'
 import { AccessDeniedError } from '../../transport/index.ts'
 import { errorLine } from '../../wire/index.ts'
 
-/** A node that keeps refusing is named once in this time. */
+/** A node that keeps refusing is logged once per this interval. */
 const LOG_INTERVAL_MS = 3_600_000
 
 export function createDialLog(

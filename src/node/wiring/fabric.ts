@@ -1,8 +1,8 @@
 /**
- * The node's part in the fabric: catalog, links, gossip, failure detection, dialing and routes. The
- * constructor makes them, and then connects those that need each other. What each of them decides
- * is its own business; the handlers here say which of them learn of a link, a departure, or a dead
- * node.
+ * The node's share of the fabric: catalog, links, gossip, failure detection, dialing and routes.
+ * The constructor creates these components and then connects those that depend on each other. Each
+ * component makes its own decisions. The handlers here only determine which of them are told about
+ * a link, a departure or a dead node.
  */
 
 import { type Cancel, comparableNodeUrl, isDnsPeerUrl, isSameNodeUrl } from '../../base/index.ts'
@@ -52,14 +52,17 @@ import { ownStatus } from './own-status.ts'
 import { Routing } from './routing.ts'
 import { SwimNetwork } from './swim-network.ts'
 
-/** All clusters wait for what a hub passes on, and it passes it on to few. */
+/**
+ * A hub flushes often, because all clusters wait for what it forwards and it has only a few
+ * receivers.
+ */
 const HUB_FLUSH_MS = 20
 
-/** Peers that get a gossip message which is not for all of them. */
+/** The number of peers that receive a gossip message which is not sent to all of them. */
 const GOSSIP_FANOUT = 3
-/** After the goodbyes, time for them to arrive before the links close, ms. */
+/** Time for the goodbye messages to arrive before the links are closed. */
 const GOODBYE_PAUSE_MS = 500
-/** Expired entries are removed this often in an entry's life. */
+/** How many times per TTL expired entries are pruned. */
 const PRUNINGS_PER_TTL = 4
 
 interface PayloadFrame {
@@ -72,9 +75,12 @@ export interface FabricDeps {
   readonly nodeId: string
   readonly instanceId: string
   readonly offers: Offers
-  /** Where this node can be asked about itself over HTTP; null: nowhere. */
+  /** Returns the URL of this node's HTTP monitoring service, or null if it has none. */
   monitoringUrl(): string | null
-  /** How many file descriptors are open; undefined where dialling uses none. */
+  /**
+   * Returns the number of open file descriptors and their limit. Undefined if dialling uses no
+   * descriptors.
+   */
   readonly descriptors:
     | (() => { readonly used: number; readonly limit: number } | undefined)
     | undefined
@@ -83,13 +89,16 @@ export interface FabricDeps {
 
 export type FabricSnapshot = ReturnType<Fabric['snapshot']>
 
-/** What this node can say of another. Parts that know nothing of it are undefined. */
+/**
+ * What this node knows about another node. A field is undefined if its component has no
+ * information.
+ */
 export interface PeerExplanation {
   readonly node_id: string
   readonly link: LinkView | undefined
   readonly dialing: DialExplanation | undefined
   readonly membership: MemberExplanation | undefined
-  /** Why it is not listed. */
+  /** The reason why the node is not listed, if it is not. */
   readonly hidden: HiddenPeer | undefined
   readonly reconnects: ReconnectHistory | undefined
 }
@@ -99,7 +108,7 @@ export class Fabric {
   readonly catalog: Catalog
   readonly membership: Membership
   readonly peers: Peers
-  /** Undefined: the settings name none. */
+  /** Undefined if no hubs are configured. */
   readonly hubs: Hubs | undefined
   readonly gossip: Gossip
   readonly announcer: Announcer
@@ -108,11 +117,11 @@ export class Fabric {
   readonly routing: Routing
   /** See {@link detach}. */
   isDetached = false
-  /** Undefined: it has left, or is to stay. */
+  /** Cancels a pending detach. Undefined if the node has already detached or is not about to. */
   #cancelDetaching: Cancel | undefined
   readonly #host: NodeHost
   readonly #dialer: LinkDialer
-  /** What handles the frames of linked nodes, by their role. */
+  /** The handlers for frames from linked nodes, keyed by role. */
   readonly #roles = new Map<string, RoleHandler>()
   #refusedCall: FrameHandlers['refusedCall']
   readonly #cancels: (() => void)[] = []
@@ -146,7 +155,7 @@ export class Fabric {
     const { peers } = this
     this.hubs = role && this.#createHubs(role, seeds.hubs)
     const { hubs } = this
-    /** Links over which everything is shared. */
+    /** The mesh links, over which all state is shared. */
     const ordinary = hubs?.meshLinks ?? peers.sender
     this.gossip = this.#createGossip(role === 'hub' ? ordinary : peers.sender)
     this.announcer = this.#createAnnouncer(offers)
@@ -183,18 +192,21 @@ export class Fabric {
     this.#observeParts()
   }
 
-  /** False for a node that was found dead or has left. */
+  /** Returns false for a node that was declared dead or has left. */
   isAlive(nodeId: string): boolean {
     const state = this.membership.stateOf(nodeId)
     return state !== 'failed' && state !== 'left'
   }
 
-  /** Opens a connection to a node that is no link, whether there is a link or not. */
+  /**
+   * Opens a separate connection to a node, whether or not a link to it exists. The connection does
+   * not become a link.
+   */
   dialBeside(nodeId: string, timeoutMs: number): Promise<Connection> {
     return this.#dialer.dialOnce(this.#dialer.urlOf(nodeId), timeoutMs)
   }
 
-  /** Hands over what other nodes send, by the role of the frame. Called before the start. */
+  /** Registers the handlers for frames from other nodes, keyed by role. Called before the start. */
   serve(
     roles: Readonly<Record<string, RoleHandler>>,
     refusedCall: NonNullable<FrameHandlers['refusedCall']>,
@@ -204,7 +216,7 @@ export class Fabric {
   }
 
   /**
-   * Announces what the node offers and begins to dial. Resolves when the configured peers have been
+   * Announces what the node offers and starts dialing. Resolves once the configured peers have been
    * tried.
    */
   async start(): Promise<void> {
@@ -227,8 +239,9 @@ export class Fabric {
   }
 
   /**
-   * Takes this node out of the fabric while it runs.
-   * @param afterMs links stay open for so long, unless {@link attach} comes first
+   * Takes this node out of the fabric while it keeps running.
+   * @param afterMs How long the links stay open first. Calling {@link attach} within that time
+   *   cancels the detach.
    */
   detach(afterMs: number): void {
     this.isDetached = true
@@ -240,7 +253,7 @@ export class Fabric {
   }
 
   /**
-   * Ends {@link detach}: other nodes admit it again once they have forgotten its goodbye
+   * Reverses {@link detach}. Other nodes admit this node again once they have forgotten its goodbye
    * (`goodbye_reconnect_grace_seconds`).
    */
   attach(): void {
@@ -254,17 +267,18 @@ export class Fabric {
     this.dialing.resume()
   }
 
-  /** Says goodbye, takes back what was announced, and closes every link. */
+  /** Sends goodbye messages, withdraws the node's announcements and closes every link. */
   async leave(reason: GoodbyeReason = 'graceful_shutdown'): Promise<void> {
     const { timers } = this.#host.env
     this.dialing.stop()
     this.hubs?.stop()
-    // First, over links still open: the own incarnation is the highest there is, and from now on
-    // this node neither refutes nor suspects.
+    // Stop membership first, while the links are still open. No node knows a higher incarnation
+    // than this node's own, so its departure notice wins. From now on it neither refutes nor
+    // suspects.
     this.membership.stop()
     this.routing.stop(true)
     const goodbye = this.peers.goodbye(reason)
-    // In the same turn: a peer that gets the goodbye closes the link.
+    // This must happen in the same turn, because a peer closes the link when it gets the goodbye.
     this.announcer.depart()
     const { dialed, linked } = await goodbye
     if (linked + dialed > 0)
@@ -272,7 +286,7 @@ export class Fabric {
     this.stop()
   }
 
-  /** Ends everything at once. */
+  /** Stops all components immediately. */
   stop(): void {
     this.hubs?.stop()
     this.#cancelDetaching?.()
@@ -357,15 +371,15 @@ export class Fabric {
         ],
         frameBytesMax: settings.peerMessageBytesMax,
         requirePeerIdentity: isCredentialRequired(settings),
-        // One token shared by all nodes is the usual case: its name says that a node is one of
-        // them, not which.
+        // Usually all nodes share one token. Its name proves that the holder is a node, but not
+        // which one.
         credentialPerNode: false,
         extensions: extensionsOf(settings, role),
       },
     )
   }
 
-  /** @param seeds hubs that are dialed like configured peers */
+  /** @param seeds The hubs that are dialed like configured peers. */
   #createHubs(role: HubRole, seeds: readonly string[]): Hubs {
     const { membership, nodeId, peers } = this
     const { env, settings } = this.#host
@@ -382,7 +396,7 @@ export class Fabric {
         dial: (url) => void this.dialing.dial(url, 'cluster_get_or_open'),
         giveUp(id, reason) {
           peers.disconnect(id, reason)
-          // Others may have a link over which it answers: then they contradict.
+          // If the node still answers over another node's link, the report will be refuted.
           membership.reportFailed(id, reason)
         },
         leave: (id, reason) => peers.disconnect(id, reason),
@@ -392,8 +406,8 @@ export class Fabric {
   }
 
   /**
-   * @param links on a leaf all of them: what nodes of older releases in its cluster offer, it
-   *   passes on to its hubs
+   * @param links On a leaf these are all links, because a leaf forwards to its hubs what nodes of
+   *   older releases in its cluster offer.
    */
   #createGossip(links: MeshLinks): Gossip {
     const { diagnostics, env, settings } = this.#host
@@ -464,7 +478,7 @@ export class Fabric {
     )
   }
 
-  /** Passes on what one part learns to the others that need it. */
+  /** Passes each component's events to the other components that need them. */
   #observeParts(): void {
     const { catalog, dialing, gossip, hubs, membership, peers, routing, sync } = this
     this.#roles.set('fabric-gossip', (from, frame, text) => {
@@ -494,7 +508,7 @@ export class Fabric {
       if (source.kind !== 'gossip') return
       for (const node of delta.nodes) membership.reportAnnounced(node.node_id, node.advertised_at)
     })
-    // A node that left in good order is not looked for, however that became known.
+    // Stop dialing a node that left gracefully, however its departure became known.
     catalog.observe(({ delta, source }) => {
       if (delta.nodes.length > 0) dialing.learned(delta.nodes.map(({ node_id }) => node_id))
       if (source.kind === 'expiry') return
@@ -519,11 +533,11 @@ export class Fabric {
   }
 
   /**
-   * The last link to a node has ended. That alone does not make the node dead: membership probes it
-   * through others, or suspects it if it does not speak SWIM. Routes through the link are
-   * withdrawn, and a configured peer is dialled again soon.
+   * Handles the loss of the last link to a node. That alone does not mean that the node is dead.
+   * Membership probes it through other nodes, or suspects it if it does not speak SWIM. Routes
+   * through the link are withdrawn, and a configured peer is dialled again soon.
    *
-   * `RemoteCalls` observes the same event, and gives up the open calls that were sent over the
+   * `RemoteCalls` observes the same event and abandons the pending calls that were sent over the
    * link.
    */
   #onLinkLost(event: Extract<ConnectionEvent, { type: 'connection_lost' }>): void {
@@ -546,12 +560,12 @@ export class Fabric {
   }
 
   /**
-   * Ends the record of a process whose goodbye was heard through failure detection alone. All
-   * others hear it the same way.
+   * Ends the catalog record of a process whose departure is known only through failure detection.
+   * All other nodes learn of it in the same way.
    */
   #endRecord(id: string): void {
     const { catalog, membership, peers } = this
-    // A linked node says it itself, with all that belongs to it.
+    // A linked node announces its departure itself, with all the details.
     if (
       membership.stateOf(id) !== 'left' ||
       peers.sender.isConnected(id) ||
@@ -561,7 +575,7 @@ export class Fabric {
     const evidence = JSON.parse(membership.explain(id)?.reason.event.metadata.text ?? '{}') as {
       readonly instance_id?: unknown
     }
-    // Another process may have come since.
+    // The node may have restarted as another process since then.
     if (evidence.instance_id !== catalog.instanceOf(id)) return
     catalog.departNode(id, [], this.#host.env.clock.wall())
     this.gossip.forget(id)
@@ -569,21 +583,23 @@ export class Fabric {
 
   #onPeerRefused({ cluster_id: cluster, message, node_url: url, reason }: RefusalRecord): void {
     const { meters, refusals } = this.#host
-    // Rules about clusters concern all their nodes; the others one node.
+    // A federation refusal applies to all nodes of the cluster, whereas other refusals apply to one
+    // node.
     const isOfCluster = reason === 'federation'
     refusals.record('peer', isOfCluster ? cluster : url, reason, `${url}: ${message}`)
     const decision = isOfCluster ? this.peers.federationAllows(cluster, url) : undefined
-    // A node that is allowed in and was refused all the same came without TLS or a certificate.
+    // If the policy allows the node but it was refused anyway, it connected without TLS or without
+    // a certificate.
     meters?.peerRefused(decision?.allowed === true ? 'rejected_insecure' : decision?.verdict)
   }
 }
 
-/** The nodes that this one dials by its settings. */
+/** The nodes that this node dials because its settings name them. */
 interface Seeds {
-  /** Undefined: the settings name no hubs. */
+  /** Undefined if no hubs are configured. */
   readonly role: HubRole | undefined
   readonly hubs: readonly string[]
-  /** All but the one that `connect` names. */
+  /** All seeds except the one in the `connect` setting. */
   readonly configured: readonly string[]
   readonly all: readonly string[]
 }
@@ -593,7 +609,7 @@ function seedsOf(settings: Settings, nodeId: string): Seeds {
   const ownUrls = [nodeId, ...settings.advertisedUrls]
   const role = hubRole(fabricHubs, ownUrls)
   const hubs = role === undefined ? [] : hubSeeds(role, clusterId, fabricHubs, ownUrls)
-  // Members of a group can not wait until somebody introduces them.
+  // Members of a Raft group are dialed directly, because they cannot wait to be discovered.
   const members = [...coordinationMembers, ...raftMembers].filter(
     (url) => !ownUrls.some((own) => isSameNodeUrl(own, url)),
   )
@@ -601,7 +617,9 @@ function seedsOf(settings: Settings, nodeId: string): Seeds {
   return { role, hubs, configured, all: connect === null ? configured : [...configured, connect] }
 }
 
-/** A node announces batches of publications only if the largest one fits into a message. */
+/**
+ * A node announces support for publication batches only if the largest batch fits into one message.
+ */
 function extensionsOf(settings: Settings, role: HubRole | undefined): readonly PeerExtension[] {
   const extensions = [...PEER_EXTENSIONS]
   if (settings.peerMessageBytesMax >= BATCH_LIMIT_BYTES) extensions.push('batches/1')

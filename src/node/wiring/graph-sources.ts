@@ -1,10 +1,10 @@
 /**
- * What a node measures of the clusters next door: round trips, answers to probes, how full its send
- * buffers are, who is alive, and how many clients each has. Every value is read at its source; what
- * is not measured is left out.
+ * Supplies a node's measurements of its neighbouring clusters: round-trip times, probe results,
+ * send buffer usage, which nodes are alive, and how many clients each has. Every value is read from
+ * its source, and values that were not measured are omitted.
  *
- * Clusters with several links are as good as the best of them, since a message takes that one. Each
- * source passes once over the links or nodes.
+ * A cluster with several links is rated by the best of them, since that is the one that a message
+ * takes. Each source makes a single pass over the links or nodes.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import type {
@@ -30,18 +30,21 @@ export interface GraphSourcesDeps {
   readonly neighbors: Pick<NeighborLinks, 'costs' | 'isAlive'> & {
     connectedPeers(): Iterable<Neighbor>
   }
-  /** Accepted connections of this node. */
+  /** Returns the number of connections that this node has accepted. */
   ownClients(): number
 }
 
-/** Probes of a link that show how many get lost: at one a second and link, half a minute. */
+/**
+ * How many recent probes of a link are used to estimate packet loss. At one probe per second and
+ * link, this covers half a minute.
+ */
 const PROBES_COUNTED = 32
 
 type ReadLink = (neighbor: Neighbor) => MetricSample | undefined
 
 interface Outcome {
   readonly atMs: number
-  /** Undefined: no answer in time. */
+  /** Undefined if the probe timed out. */
   readonly roundTripMs: number | undefined
 }
 
@@ -69,10 +72,11 @@ export class GraphSources {
     ]
   }
 
-  /** A probe of a linked node has ended. */
+  /** Records the result of a probe of a linked node. */
   probed({ cause, duration_ms, extended, result, target_node: target }: ProbeRecord): void {
-    // A node that was paused has not measured anything, and a probe about a lost link has no link
-    // to measure. One that ends after its link would be remembered for ever.
+    // Skip a probe during which this node was paused, because it measured nothing, and a probe
+    // triggered by a lost link, because there is no link to measure. Also skip a probe that ends
+    // after its link has closed, because its record would never be removed.
     const { sender } = this.#deps.peers
     if (cause !== 'round' || extended || sender.bufferedBytes(target) === undefined) return
     const probes = this.#outcomes.get(target) ?? new BoundedQueue<Outcome>(PROBES_COUNTED)
@@ -81,12 +85,15 @@ export class GraphSources {
     probes.push({ atMs: this.#deps.clock.monotonic(), roundTripMs })
   }
 
-  /** The link to the node is gone. */
+  /** Called when the link to the node has closed. */
   forget(nodeId: string): void {
     this.#outcomes.delete(nodeId)
   }
 
-  /** The lowest value of the links to each other cluster; a link without one is left out. */
+  /**
+   * Yields the lowest value among the links to each other cluster. Links without a value are
+   * skipped.
+   */
   *#bestOfLinks(read: ReadLink): Generator<MetricSample> {
     const best = new Map<string, MetricSample>()
     for (const neighbor of this.#deps.neighbors.connectedPeers()) {
@@ -100,7 +107,7 @@ export class GraphSources {
     yield* best.values()
   }
 
-  /** Half of the round trip, unless the operator says more. */
+  /** Uses the latency that the operator configured, or else half the round-trip time. */
   #latencyOf({ clusterId, nodeId }: Neighbor): MetricSample | undefined {
     const { neighbors, peers } = this.#deps
     const known = neighbors.costs[clusterId]?.latency_ms
@@ -127,7 +134,10 @@ export class GraphSources {
       : this.#edge('utilization', clusterId, Math.min(1, waiting / settings.sendBufferBytesMax))
   }
 
-  /** A single lost probe says little; three or more say something. */
+  /**
+   * Confidence grows with the number of probes. A single lost probe says little, whereas three or
+   * more are meaningful.
+   */
   #lossOf({ clusterId, nodeId }: Neighbor): MetricSample | undefined {
     const probes = [...(this.#outcomes.get(nodeId) ?? [])]
     const last = probes.at(-1)
@@ -137,7 +147,7 @@ export class GraphSources {
     return this.#edge('packet_loss', clusterId, lost / probes.length, last.atMs, confidence)
   }
 
-  /** Mean difference between the one-way times of answers that follow each other. */
+  /** Jitter is the mean difference between the one-way times of consecutive replies. */
   #jitterOf({ clusterId, nodeId }: Neighbor): MetricSample | undefined {
     const answered = [...(this.#outcomes.get(nodeId) ?? [])].flatMap(({ atMs, roundTripMs }) =>
       roundTripMs === undefined ? [] : { atMs, roundTripMs },
@@ -154,8 +164,8 @@ export class GraphSources {
   }
 
   /**
-   * The part of the nodes of each cluster that is alive, and of their room for clients that is
-   * taken. They are assumed to have as much as this one.
+   * Yields, for each cluster, the fraction of its nodes that are alive and the fraction of their
+   * client capacity that is in use. Every node is assumed to have the same capacity as this one.
    */
   *#clusters(): Generator<MetricSample> {
     const { catalog, neighbors, settings } = this.#deps
@@ -177,7 +187,7 @@ export class GraphSources {
     return id === this.#deps.nodeId || this.#deps.neighbors.isAlive(id)
   }
 
-  /** Undefined: not reported. */
+  /** Returns undefined if the node has not reported its number of clients. */
   #clientsOf(id: string): number | undefined {
     const { nodeId, ownClients, peers } = this.#deps
     return id === nodeId ? ownClients() : peers.statusOf(id)?.active_clients

@@ -1,5 +1,5 @@
 /**
- * Opens connections to other nodes: with the credentials and limits of the settings, and only to
+ * Opens connections to other nodes, using the configured credentials and limits, and only to
  * clusters that this node may dial.
  */
 import { isEncryptedUrl, isSameNodeUrl } from '../../base/index.ts'
@@ -20,7 +20,7 @@ interface Permission {
   readonly message: string
 }
 
-/** The parts of the fabric that know where other nodes are. */
+/** The fabric components that know where other nodes are. */
 interface DialerParts {
   readonly peers: Peers
   readonly hubs: Hubs | undefined
@@ -61,17 +61,17 @@ export class LinkDialer {
     this.#parts = parts
   }
 
-  /** The best URL to dial a node at. */
+  /** Returns the best URL for dialing a node. */
   urlOf(nodeId: string): string {
     return dialUrlOf(nodeId, this.#parts?.peers.directory.node(nodeId)?.transport_endpoints ?? [])
   }
 
-  /** A connection for one frame or one look, which becomes no link. */
+  /** Opens a temporary connection for a single frame or probe. It does not become a link. */
   dialOnce(url: string, connectTimeoutMs: number): Promise<Connection> {
     return this.#dial(url, { ...this.#options, connectTimeoutMs })
   }
 
-  /** A connection that is to become a link. */
+  /** Opens a connection that will become a link. */
   async dialLink(url: string, timeoutMs: number, signal: AbortSignal): Promise<Connection> {
     const connectTimeoutMs = Math.min(timeoutMs, this.#foreignTimeoutMs(url))
     try {
@@ -82,7 +82,10 @@ export class LinkDialer {
     }
   }
 
-  /** Links to a node that is known; undefined: it is not, whatever a frame claims. */
+  /**
+   * Links to a node if it is known. Returns undefined for an unknown node, whatever a frame claims
+   * about it.
+   */
   linkKnown(nodeId: string): Promise<unknown> | undefined {
     const { dialing, peers, seeds = [] } = this.#parts ?? {}
     const isKnown =
@@ -91,8 +94,8 @@ export class LinkDialer {
   }
 
   /**
-   * Whether this node links to a node by itself. It dials clusters that a bridge leads to; those
-   * that are merely admitted dial this one.
+   * Whether this node may initiate a link to a node. It dials clusters to which a bridge is
+   * configured. Clusters that are merely admitted have to dial this node.
    */
   mayDial(cluster: string, nodeId: string): Permission {
     const { clusterId, federationConfig } = this.#host.settings
@@ -118,8 +121,8 @@ export class LinkDialer {
   }
 
   /**
-   * Addresses also come from gossip and registries, which the check of the settings cannot see. A
-   * plain dial would expose the node's token.
+   * Enforces `tls_only` on every dial. Addresses also come from gossip and registries, which
+   * settings validation cannot see, and an unencrypted dial would expose the node's token.
    */
   #dial(url: string, options: DialOptions): Promise<Connection> {
     if (!this.#host.settings.tlsOnly || isEncryptedUrl(url)) return this.#network.dial(url, options)
@@ -127,7 +130,10 @@ export class LinkDialer {
     return Promise.reject(new TransportConnectionError(message))
   }
 
-  /** The operator's limit on a dial to a foreign cluster, as far as it is known to lead to one. */
+  /**
+   * Returns the configured timeout for dialing a foreign cluster, if the URL is known to belong to
+   * one.
+   */
   #foreignTimeoutMs(url: string): number {
     const { clusterId, federationConfig } = this.#host.settings
     const { catalog, peers } = this.#parts as DialerParts

@@ -1,4 +1,4 @@
-/** Who comes and goes, for the log: what an operator wants to read without a debug scope. */
+/** Logs nodes that join and leave, which operators want to see without enabling a debug scope. */
 import { type LogScope, printable } from '../../base/index.ts'
 import type { Membership } from '../../fabric/index.ts'
 

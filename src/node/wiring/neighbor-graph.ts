@@ -1,6 +1,6 @@
 /**
- * The clusters next door, as a graph: what the links themselves show. It is measured while the node
- * runs, and watched together with the map of link-state routing where there is one.
+ * The graph of neighbouring clusters, built from this node's own links. It is measured while the
+ * node runs, and is monitored together with the link-state routing map if there is one.
  */
 import type { Env } from '../../base/index.ts'
 import {
@@ -19,11 +19,14 @@ export interface NeighborGraphDeps extends Omit<GraphSourcesDeps, 'clock'> {
   readonly env: Env
   readonly catalog: Catalog
   readonly neighbors: NeighborLinks
-  /** What link-state routing knows of all clusters; undefined: it is switched off. */
+  /** Returns the link-state map of all clusters, or undefined if link-state routing is disabled. */
   map(): LinkState['map'] | undefined
 }
 
-/** Of a link between clusters before anything was measured; the Python implementation's figures. */
+/**
+ * The defaults for a link between clusters that has not been measured yet. The values are those of
+ * the Python implementation.
+ */
 const UNMEASURED_LATENCY_MS = 5
 const LINK_BANDWIDTH_MBPS = 1000
 const LINK_RELIABILITY = 0.99
@@ -43,12 +46,12 @@ export class NeighborGraph {
     this.#deps = deps
     this.#own = own
     graph.addNode({ nodeId: own, maxCapacity: settings.connectionsMax })
-    // Round trips vary: not every measurement is worth a search for other paths.
+    // Round-trip times vary, so not every measurement should trigger a search for new paths.
     const invalidation = new PathInvalidation(env.clock, graph)
     const paths = new PathRouter(env.clock, graph, invalidation)
     this.paths = paths
     this.#sources = new GraphSources({ ...deps, clock: env.clock })
-    // Other nodes of a cluster have links this one does not hear of.
+    // Other nodes of a cluster have links that this node does not know about.
     const hasAllLinks = (clusterId: string): boolean =>
       clusterId === own && catalog.nodes({ clusterId }).every(({ node_id: id }) => id === nodeId)
     this.monitor = new GraphMonitor({
@@ -60,10 +63,10 @@ export class NeighborGraph {
     })
   }
 
-  /** A link to a node of the cluster was made. */
+  /** Called when a link to a node of the cluster is established. */
   connected(clusterId: string): void {
     const { neighbors, settings } = this.#deps
-    // A further link to the same cluster does not undo what was measured.
+    // An additional link to the same cluster must not reset the measurements.
     if (clusterId === this.#own || this.#graph.edge(this.#own, clusterId) !== undefined) return
     this.#graph.addNode({ nodeId: clusterId, maxCapacity: settings.connectionsMax })
     this.#graph.addEdge(this.#own, clusterId, {
@@ -73,14 +76,14 @@ export class NeighborGraph {
     })
   }
 
-  /** The link to a node was lost, or leads nowhere. */
+  /** Called when the link to a node was lost, or the node was declared dead. */
   connectionLost(nodeId: string, clusterId: string): void {
     this.#sources.forget(nodeId)
     const [remaining] = this.#deps.neighbors.connectedPeers(clusterId)
     if (clusterId !== this.#own && remaining === undefined) this.#graph.removeNode(clusterId)
   }
 
-  /** A probe of a linked node has ended. */
+  /** Records the result of a probe of a linked node. */
   probed(record: ProbeRecord): void {
     this.#sources.probed(record)
   }

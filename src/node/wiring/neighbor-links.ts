@@ -1,4 +1,4 @@
-/** The linked nodes that are alive, and how good the links to each cluster are. */
+/** The linked nodes that are alive, and the quality of the links to each cluster. */
 import type { Catalog, LinkMetrics, Peers } from '../../fabric/index.ts'
 import type { Settings } from '../../settings/index.ts'
 
@@ -13,14 +13,14 @@ export interface NeighborLinksDeps {
   readonly catalog: Catalog
   readonly peers: Peers
   /**
-   * False for a neighbour that was found dead: its link may stay open for a while, and leads
-   * nowhere.
+   * Returns false for a neighbour that was declared dead. Its link may stay open for a while, but
+   * is useless.
    */
   isAlive(nodeId: string): boolean
 }
 
 export class NeighborLinks {
-  /** What the operator says of the links to each cluster. */
+  /** The link costs that the operator configured for each cluster. */
   costs: Settings['fabricRouteLinkCosts']
   readonly isAlive: (nodeId: string) => boolean
   readonly #deps: NeighborLinksDeps
@@ -41,7 +41,7 @@ export class NeighborLinks {
     )
   }
 
-  /** @param cluster default: of any */
+  /** @param cluster Yields only the peers in this cluster. Default: all clusters. */
   *connectedPeers(cluster?: string): Generator<Neighbor> {
     for (const nodeId of this.#deps.peers.sender.connected()) {
       const clusterId = this.clusterOf(nodeId)
@@ -51,7 +51,8 @@ export class NeighborLinks {
   }
 
   /**
-   * Of the best links to a cluster, as measured or as the operator says; undefined: there are none.
+   * Returns the metrics of the best links to a cluster, as measured or as configured by the
+   * operator. Returns undefined if there is no link.
    */
   linkMetrics(cluster: string): LinkMetrics | undefined {
     const links = this.#deps.peers.sender
@@ -66,10 +67,10 @@ export class NeighborLinks {
     if (reliability === undefined) return undefined
     const known = this.costs[cluster]
     return {
-      // Nothing better is known of one way than half of the round trip.
+      // Half the round-trip time is the best available estimate of one-way latency.
       latency_ms: known?.latency_ms ?? coarseLatencyMs((roundTripMs ?? 0) / 2),
       bandwidth_mbps: known?.bandwidth_mbps ?? null,
-      // In hundredths, for the same reason as latency goes in steps.
+      // Rounded to hundredths to keep routes stable, just as latency is rounded to steps.
       reliability_score: known?.reliability_score ?? Math.round(reliability * 100) / 100,
       cost_score: known?.cost_score ?? 0,
     }
@@ -77,8 +78,9 @@ export class NeighborLinks {
 }
 
 /**
- * Measurements vary, routes must not: steps of 1 ms up to 10 ms, of 10 ms up to 100 ms, of 100 ms
- * above. Links of about the same latency are equal, so that traffic can be spread over them.
+ * Rounds a latency so that routes stay stable although measurements vary. The steps are 1 ms up to
+ * 10 ms, 10 ms up to 100 ms, and 100 ms above that. Links with similar latency then count as equal,
+ * so traffic can be spread over them.
  */
 function coarseLatencyMs(ms: number): number {
   if (ms < 10) return Math.round(ms)

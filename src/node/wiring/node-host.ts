@@ -1,6 +1,6 @@
 /**
- * The parts of a node that exist from its creation on, each made after those it needs. With them a
- * node runs functions, publishes and has queues by itself; `join` adds what other nodes have.
+ * The components that a node has from its creation, each created after those it depends on. They
+ * let a node run functions, publish and host queues on its own. `join` adds access to other nodes.
  */
 
 import { Visibility } from '../../authorization/index.ts'
@@ -37,26 +37,28 @@ export interface HostDeps {
   readonly declarations: Declarations
   readonly diagnostics: Diagnostics
   readonly tracer: Tracer
-  /** Of the node; its port is 0 until the node has one. */
+  /** Returns the node's id. Its port is 0 until the node has one. */
   readonly nodeId: () => string
-  /** Undefined: the real one. */
+  /** A simulated machine, or undefined to use the real one. */
   readonly machine: Machine | undefined
-  /** Undefined: nothing is measured. */
+  /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
 
 /**
- * Different refusals remembered: enough that a flood of one kind does not hide what else is wrong.
+ * The number of distinct refusals remembered. It is large enough that a flood of one kind does not
+ * hide other problems.
  */
 const REFUSALS_KEPT = 1_000
 const COMMANDS_PER_REQUEST_MAX = 1000
 /**
- * Functions and subscriptions: what other nodes take from one, less room for its queues, services
- * and caches.
+ * The limit on functions plus subscriptions. It is the number of entries that other nodes accept
+ * from one node, minus a reserve for its queues, services and caches.
  */
 const OFFERED_MAX = ENTRIES_PER_OWNER_MAX - 20_000
 /**
- * What the results and references of one request may come to: several times the largest message.
+ * The limit on the total size of one request's results and references. It is several times the size
+ * of the largest message.
  */
 const RESULT_CHARACTERS_MAX = 128 * 1024 * 1024
 
@@ -67,25 +69,25 @@ export class NodeHost {
   readonly diagnostics: Diagnostics
   readonly tracer: Tracer
   readonly nodeId: () => string
-  /** Undefined: the real one. */
+  /** A simulated machine, or undefined to use the real one. */
   readonly machine: Machine | undefined
   readonly storage: StoragePlace
   readonly refusals: RefusalLedger
   readonly foreign: ForeignOfferBook
   readonly visibility: Visibility
-  /** Open accepted connections. */
+  /** The accepted connections that are open. */
   readonly sessions = new Set<OpenSession>()
   readonly exchange: Exchange
-  /** Undefined: nothing is measured. */
+  /** Undefined if monitoring is disabled. */
   readonly meters: Meters | undefined
   readonly sessionRecords: SessionRecords
   readonly placement: FabricPlacement
   /** Decides whether a dotted name in a client's request is an alias. */
   readonly functionNames: FunctionNames
-  /** What callers are told of functions that no node has. */
+  /** Explains to callers why no node has a function. */
   readonly absence: Absence
   readonly registry: Registry
-  /** Hooks of the user, in the order added. */
+  /** The user's hooks, in the order in which they were added. */
   readonly callMiddleware: CallMiddleware[] = []
   readonly publishMiddleware: PublishMiddleware[] = []
   readonly publications: Publications
@@ -175,9 +177,11 @@ export class NodeHost {
     return this.systems.of(presenceSystem).api as NodePresence
   }
 
-  /** Takes up what earlier runs kept; undefined: nothing did. */
+  /**
+   * Restores the state that earlier runs stored. Returns undefined if there is nothing to wait for.
+   */
   open(): Promise<unknown> | undefined {
-    // Systems that read it hold up the node, so it is open before they do.
+    // Wait until the storage is open, because a system that read it earlier would block the node.
     const opened = this.storage.open()?.opened
     if (opened === undefined) return this.systems.restore()
     return opened.then(
@@ -197,12 +201,15 @@ export class NodeHost {
     this.publications.join(pubsub)
   }
 
-  /** To be called after everybody who writes has stopped. */
+  /** Call this only after all writers have stopped. */
   async close(): Promise<void> {
     await this.storage.close()
   }
 
-  /** Why no further function or subscription is taken; undefined: there is room. */
+  /**
+   * Returns why no more functions or subscriptions are accepted, or undefined if the limit is not
+   * reached.
+   */
   #fullText(): string | undefined {
     if (this.registry.size + this.exchange.subscriptionCount < OFFERED_MAX) return undefined
     return `this node has ${OFFERED_MAX} functions and subscriptions, as many as other nodes take from one. Use patterns, or a further node`
@@ -219,8 +226,8 @@ export class NodeHost {
         middleware: this.callMiddleware,
         remote: this.placement,
         tracer: this.tracer,
-        // A function of the node itself waits for other nodes: where they are, something else is
-        // wrong.
+        // A built-in function that times out was waiting for other nodes, so the fault lies
+        // elsewhere and gets a different reason.
         expired: (fun, seconds) =>
           refusals.record(
             'timeout',
@@ -279,8 +286,8 @@ export class NodeHost {
 }
 
 /**
- * What a member must not forget is in a file of its own, so that a copy can take the place of a
- * damaged database.
+ * Whether the state that a Raft member must not forget is in a separate journal file. If so, a copy
+ * can safely replace a damaged database.
  */
 function hasJournal(storage: NodeStorage | undefined): boolean {
   return (
@@ -292,7 +299,8 @@ function hasJournal(storage: NodeStorage | undefined): boolean {
 }
 
 /**
- * A copy of a member's storage has forgotten votes: it must not take the place of a damaged one.
+ * Adds advice for a Raft member to a storage error. A copy of a member's storage lacks its latest
+ * votes, so it must not replace a damaged one.
  */
 function damageOfMember(error: unknown, node: string): unknown {
   if (

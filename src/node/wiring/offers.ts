@@ -1,6 +1,6 @@
 /**
- * What a node offers to the fabric, as catalog entries without owner and time: those are the
- * announcer's.
+ * What a node offers to the fabric, as catalog entries without owner and timestamp. The announcer
+ * adds those.
  */
 import type { Offer, Offers } from '../../fabric/index.ts'
 import { type RegisteredFunction, sharesSpec, summaryOf } from '../../rpc/index.ts'
@@ -21,7 +21,7 @@ import { DRAINED_LABEL } from '../management/nodes/node-name.ts'
 import type { NodeHost } from './node-host.ts'
 
 export interface NodeOffers extends Offers {
-  /** One function, as {@link Offers.functions} lists it. */
+  /** Returns the offer for one function, as {@link Offers.functions} lists it. */
   ofFunction(fn: RegisteredFunction): Offer<FunctionEntry>
   ofSubscription(subscription: Subscription): Offer<TopicEntry>
 }
@@ -30,7 +30,10 @@ export function createOffers(
   { declarations, drain, exchange, registry, settings, systems }: NodeHost,
   nodeId: string,
 ): NodeOffers {
-  /** Entries are compared with what was announced: a function's is built once. */
+  /**
+   * Each function's entry is built only once, because entries are compared with those already
+   * announced.
+   */
   const offered = new WeakMap<RegisteredFunction, Offer<FunctionEntry>>()
   const topicLabels = {
     scope: normalizeScope(settings.topicScope),
@@ -52,8 +55,8 @@ export function createOffers(
     subscriptionId,
   }: Subscription): Offer<TopicEntry> => ({
     subscription_id: subscriptionId,
-    // An entry does not say that a client compares a pattern literally, so other nodes may send
-    // messages that only seem to match.
+    // An entry cannot say that a client matches a pattern literally, so other nodes may send
+    // messages that only appear to match.
     patterns: [...new Set(patterns.map(({ pattern }) => pattern))],
     ...(member === undefined ? topicLabels : memberLabels),
   })
@@ -61,7 +64,7 @@ export function createOffers(
   return {
     ofFunction,
     ofSubscription,
-    // A drained node offers only what is about itself, and what its subscribers need.
+    // A drained node offers only its built-in functions, and the topics that its subscribers need.
     functions() {
       const all = registry.list()
       return drain.isOn
@@ -86,8 +89,8 @@ export function createOffers(
 }
 
 /**
- * Nodes without a link to this one get no STATUS. They read it from the function by which they can
- * ask.
+ * Labels the report function as drained. Nodes without a link to this one get no STATUS message, so
+ * they learn the state from that function's entry.
  */
 function asDrained(offer: Offer<FunctionEntry>): Offer<FunctionEntry> {
   return offer.identity.name === REPORT_FUNCTION
@@ -115,7 +118,10 @@ function functionOffer(
   }
 }
 
-/** The node id and every other URL it goes by; what has no scheme, host or port is left out. */
+/**
+ * Returns the endpoints for the node id and all advertised URLs. URLs without a scheme, host or
+ * port are skipped.
+ */
 function transportEndpoints(
   nodeId: string,
   advertisedUrls: readonly string[],

@@ -1,4 +1,4 @@
-/** What this node says of itself to its peers, in each STATUS. */
+/** What this node reports about itself to its peers in each STATUS message. */
 import type { Offers, Peers } from '../../fabric/index.ts'
 import type { NodeHost } from './node-host.ts'
 
@@ -6,7 +6,7 @@ export function ownStatus(
   { drain, env, sessions, settings, systems }: NodeHost,
   nodeId: string,
   offers: Offers,
-  /** Where this node can be asked about itself over HTTP (null: nowhere), and its routes. */
+  /** Supplies the node's monitoring URL (null if it has none) and its route metrics. */
   about: { monitoringUrl(): string | null; routes(): unknown },
 ): ConstructorParameters<typeof Peers>[0]['local'] {
   return {

@@ -1,4 +1,4 @@
-/** Settings about routes, in the form in which routing takes them. */
+/** Converts route settings into the form that the routing module expects. */
 import { type Env, nameSet } from '../../base/index.ts'
 import {
   createFileKeyProvider,
@@ -13,7 +13,7 @@ import {
   watchedFile,
 } from '../../settings/index.ts'
 
-/** The rules of the operator; those that are undefined stay as they are. */
+/** Returns the operator's route policies. Those that are undefined are left unchanged. */
 export function routePolicies(settings: RoutingSettings) {
   return {
     policy: policyOf(settings.fabricRoutePolicy),
@@ -25,7 +25,7 @@ export function routePolicies(settings: RoutingSettings) {
   }
 }
 
-/** Where keys come from besides the settings. */
+/** Returns the provider of route keys other than those in the settings. */
 export function keyProviderOf(
   env: Env,
   { fabricRouteKeyFile: path, fabricRouteKeyProvider: given }: Settings,

@@ -1,4 +1,4 @@
-/** Routing settings that are taken up while the node runs. */
+/** Reloads routing settings while the node is running. */
 
 import {
   type RoutingSettings,
@@ -11,7 +11,7 @@ import { errorLine } from '../../wire/index.ts'
 import { auditSystem } from '../audit/system.ts'
 import type { RunningFabric } from './running-fabric.ts'
 
-/** @throws SettingsError for wrong settings, which change nothing */
+/** @throws {SettingsError} If the settings are invalid. Nothing is changed in that case. */
 export function reloadRouting(
   running: RunningFabric,
   text: string,
@@ -35,7 +35,7 @@ export function reloadRouting(
   }
 }
 
-/** @returns their names */
+/** @returns The names of the settings that were applied. */
 export function takeUpRouting(
   { fabric, host }: Pick<RunningFabric, 'fabric' | 'host'>,
   settings: RoutingSettings,

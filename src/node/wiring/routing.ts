@@ -1,6 +1,7 @@
 /**
- * Routes to other clusters: those that neighbours announce (path-vector) and the keys by which they
- * are believed, those of the map of links (link-state), and the planner that chooses among them.
+ * Manages routes to other clusters. It combines the routes that neighbours announce (path-vector),
+ * the keys that verify them, the routes from the link map (link-state), and the planner that
+ * chooses among them.
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import {
@@ -37,18 +38,19 @@ export interface RoutingDeps {
   readonly host: NodeHost
   readonly nodeId: string
   readonly peers: Peers
-  /** Undefined: the settings name none. */
+  /** Undefined if no hubs are configured. */
   readonly hubs: Hubs | undefined
   readonly catalog: Catalog
   readonly gossip: Gossip
-  /** Where route keys are kept; null: nowhere. */
+  /** The store for route keys, or null if they are not persisted. */
   readonly keyStore: KeySnapshotStore | null
-  /** False for a node that was found dead or has left. */
+  /** Returns false for a node that was declared dead or has left. */
   isAlive(nodeId: string): boolean
 }
 
 /**
- * The routes to a cluster with what was held against each, and what is done with a message for it.
+ * The routes to a cluster, the reasons against each, and the forwarding plan for a message to that
+ * cluster.
  */
 export interface RouteTrace extends RouteExplanation {
   readonly link_state_hint?: Pick<
@@ -71,12 +73,12 @@ export class Routing {
   readonly #log: LogScope
   readonly #neighbors: NeighborLinks
   readonly #trust: RouteTrust
-  /** Route keys can be added while the node runs, though the settings have none. */
+  /** True if a provider can add route keys while the node runs, even if the settings list none. */
   readonly #hasKeyProvider: boolean
-  /** Undefined when it is disabled. */
+  /** Undefined if link-state routing is disabled. */
   #linkState: LinkState | undefined
   #areaPolicy: Settings['fabricLinkStateAreaPolicy']
-  /** Those in force, as the settings have them. */
+  /** The policies that are in effect, in the form of their settings. */
   #policies: PoliciesInForce
   readonly #neighborGraph: NeighborGraph
   readonly #planner: Planner
@@ -117,7 +119,7 @@ export class Routing {
     return this.#linkState
   }
 
-  /** The next step of a message for another cluster. */
+  /** Plans the next hop of a message for another cluster. */
   plan(request: PlanRequest): Plan {
     const plan = this.#planner.plan(request)
     if (this.#log.debugOn) this.#log.debug(planLine(plan))
@@ -134,7 +136,7 @@ export class Routing {
     return plan
   }
 
-  /** Why a message for a cluster would go where it would go. Changes nothing. */
+  /** Explains where a message for a cluster would go, and why. This has no side effects. */
   explain(destination: string, avoid: readonly string[] = []): RouteTrace {
     return {
       ...this.routes.table.explainSelection(destination, avoid),
@@ -160,28 +162,32 @@ export class Routing {
       )
   }
 
-  /** The keys by which routes of other clusters are believed; undefined without a registry. */
+  /**
+   * Returns the keys that verify the routes of other clusters, or undefined if there is no key
+   * registry.
+   */
   keys(): readonly KeyExplanation[] | undefined {
     return this.#trust.keys()
   }
 
-  /** What a STATUS says of routes. */
+  /** Returns the route statistics for a STATUS message. */
   status(): RouteStatistics {
     const statistics = this.routes.table.statistics()
-    // A hub has hundreds of destinations, and sends its STATUS to hundreds of nodes.
+    // A hub omits the per-destination counts, because it has hundreds of destinations and sends its
+    // STATUS to hundreds of nodes.
     return this.#deps.hubs?.role === 'hub'
       ? { ...statistics, routes_per_destination: {} }
       : statistics
   }
 
-  /** A probe of a linked node has ended. */
+  /** Records the result of a probe of a linked node. */
   probed(record: ProbeRecord): void {
     this.#neighborGraph.probed(record)
   }
 
   connected(id: string, cluster: string): void {
     this.#neighborGraph.connected(cluster)
-    // Keys before what is signed with them.
+    // Send the keys before the routes that are signed with them.
     this.#trust.connected(id)
     this.routes.connected(id)
     this.#linkState?.linksChanged()
@@ -194,8 +200,8 @@ export class Routing {
   }
 
   /**
-   * Takes up other settings while the node runs; those left out stay. Known routes stay until they
-   * expire.
+   * Applies new settings while the node runs. Omitted settings keep their values, and known routes
+   * stay until they expire.
    */
   reconfigure(changes: RoutingSettings): void {
     const { fabricRouteKeyRegistry: keys, fabricRouteSigner: signer } = changes
@@ -228,7 +234,10 @@ export class Routing {
     else if (mode !== this.linkStateMode) this.#replaceLinkState(mode)
   }
 
-  /** With an empty map: the other nodes announce their links again within their interval. */
+  /**
+   * The new instance starts with an empty map. It fills within one interval, as the other nodes
+   * announce their links again.
+   */
   #replaceLinkState(mode: Settings['fabricLinkStateMode']): void {
     this.#linkState?.stop()
     this.#linkState = this.#createLinkState(mode)
@@ -236,8 +245,7 @@ export class Routing {
   }
 
   /**
-   * Takes up the route keys that earlier runs kept; undefined: there is no place where they would
-   * be.
+   * Loads the route keys that earlier runs stored. Returns undefined if the node has no key store.
    */
   restore(): Promise<unknown> | undefined {
     return this.#deps.keyStore === null ? undefined : this.#trust.restore()
@@ -256,8 +264,8 @@ export class Routing {
   }
 
   /**
-   * @param inGoodOrder links are still open: if this is the last node of its cluster, the routes to
-   *   it are taken back
+   * @param inGoodOrder True for a graceful stop, with the links still open. If this is the last
+   *   node of its cluster, the routes to the cluster are then withdrawn.
    */
   stop(inGoodOrder: boolean): void {
     const { catalog, nodeId } = this.#deps
@@ -312,7 +320,7 @@ export class Routing {
     )
   }
 
-  /** A provider of keys is of no use without a registry to fill. */
+  /** A key provider needs a registry to fill, so an empty one is created if none is configured. */
   #keyRegistry(configured: Settings['fabricRouteKeyRegistry']): Settings['fabricRouteKeyRegistry'] {
     return configured ?? (this.#hasKeyProvider ? { clusters: {} } : null)
   }
@@ -392,8 +400,8 @@ export class Routing {
         },
         graph: this.#neighborGraph.paths,
         /**
-         * A hub does not guess that a leaf knows more; towards its hubs a leaf has a step of its
-         * own.
+         * Links between hubs and leaves are not used as a fallback. A hub does not guess that a
+         * leaf knows a route, and a leaf reaches its hubs through a separate planning step.
          */
         *neighbors() {
           for (const neighbor of neighbors.connectedPeers())
@@ -427,7 +435,10 @@ export class Routing {
     )
   }
 
-  /** Each node announces its own view of routes, and none passes on those of others. */
+  /**
+   * Each node announces its own view of the routes, and does not forward the announcements of
+   * others.
+   */
   #handleGossip(): void {
     const { gossip } = this.#deps
     for (const type of ['route_advertisement', 'route_withdrawal'] as const) {
@@ -455,7 +466,7 @@ export class Routing {
     if (ORDINARY_REFUSALS.has(reason)) return
     this.#deps.host.refusals.record(
       'announcement',
-      // A signature is its advertiser's, whatever it is a signature of.
+      // A bad signature is attributed to the advertiser, whichever destination the route is for.
       reason === 'signature' ? advertiser : destination,
       reason,
       `${detail === '' ? reason : detail}, announced by ${sender} of cluster ${advertiser}`,
@@ -463,7 +474,10 @@ export class Routing {
   }
 }
 
-/** Who was asked in turn, what became of each, and where the message goes. */
+/**
+ * Formats a plan for the log: the route sources that were consulted, the outcome of each, and where
+ * the message goes.
+ */
 function planLine({
   next_peer_url: next,
   planned_path: path,
@@ -476,7 +490,10 @@ function planLine({
   return `plan target=${target} reason=${reason} next=${next ?? '-'} path=${path.join('>') || '-'} hops_left=${left} asked=${asked}`
 }
 
-/** How routes come to be refused where nothing is wrong: loops are cut, and better routes win. */
+/**
+ * The reasons for refusing a route that are part of normal operation, such as cutting a loop or
+ * preferring a better route.
+ */
 const ORDINARY_REFUSALS: ReadonlySet<RouteRefusalRecord['reason']> = new Set([
   'self',
   'loop',

@@ -1,7 +1,7 @@
 /**
- * What a node has from the moment its id is known: its part in the fabric, the way to functions,
- * subscribers and queues of other nodes, and sessions for those who connect. Made before anything
- * listens, so that no message comes too early.
+ * The components that a node has once its id is known: its share of the fabric, access to the
+ * functions, subscribers and queues of other nodes, and sessions for incoming connections. They are
+ * created before any listener opens, so that no message arrives too early.
  */
 import type { RoleHandler } from '../../fabric/index.ts'
 import { SharedBacklog } from '../../pubsub/index.ts'
@@ -47,9 +47,11 @@ export interface RunningFabricDeps
   extends Pick<FabricDeps, 'descriptors' | 'monitoringUrl' | 'instanceId'> {
   readonly host: NodeHost
   readonly network: Network
-  /** See cpu-wait.ts. Undefined where time is not that of the machine. */
+  /** See cpu-wait.ts. Undefined under simulated time. */
   readonly cpuWaitMs: (() => number | undefined) | undefined
-  /** How long the event loop of this thread has had nothing to do, ms. Undefined as above. */
+  /**
+   * Returns how long this thread's event loop has been idle, in ms. Undefined under simulated time.
+   */
   readonly loopIdleMs: (() => number) | undefined
 }
 
@@ -66,11 +68,11 @@ export class RunningFabric {
   readonly census: ReturnType<typeof createFabricCensus>
   readonly stalls: StallWatch
   readonly slowConsumers: SlowConsumerWatch
-  /** Set before anything listens, where the node is one of several processes of a machine. */
+  /** Set before any listener opens, if the node is one of several processes of a machine. */
   machineCalls: MachineCalls | undefined
   readonly #requests: AdmittedRequests
   readonly #sharedBacklog: SharedBacklog
-  /** For all sessions. */
+  /** Shared by all sessions. */
   readonly #sessionDeps: SessionDeps
   readonly #stopObserving: readonly (() => void)[]
 
@@ -140,8 +142,9 @@ export class RunningFabric {
   }
 
   /**
-   * Serves a connection that was accepted.
-   * @param port matters only to the processes of a machine
+   * Serves an accepted connection.
+   * @param port The kind of port that accepted it. This matters only if the node is one of several
+   *   processes of a machine.
    */
   accept(connection: Connection, port: ClientPort = 'shared'): void {
     const { executor, sessionRecords, sessions, settings } = this.host
@@ -166,8 +169,8 @@ export class RunningFabric {
   }
 
   /**
-   * A system may refuse to join. The constructor then throws, and nobody else could stop what it
-   * has begun.
+   * A system may refuse to join. The constructor then throws, so the components that it has already
+   * started must be stopped here.
    */
   #joinSystems(): JoinedSystems {
     try {
@@ -186,7 +189,7 @@ export class RunningFabric {
     this.remote.close()
   }
 
-  /** What systems get of the fabric. */
+  /** Builds the view of the fabric that systems get. */
   #fabricHost(): FabricHost {
     const { fabric, remote } = this
     const { links } = remote
@@ -213,7 +216,7 @@ export class RunningFabric {
       hubs: fabric.hubs && { links: fabric.hubs, ask: remote.hubs?.ask },
       requests: this.#requests,
       answerBytesMax({ caller: { connectionId: id } }: Call) {
-        // A caller is a client of this node, or a neighbour that passed the call on.
+        // The caller is either a client of this node or a neighbour that forwarded the call.
         return links.isConnected(id) ? links.frameBytesMax(id) : settings.clientMessageBytesMax
       },
       routeTrust: () => fabric.routing.snapshot().trust,
@@ -240,7 +243,7 @@ export class RunningFabric {
     }
   }
 
-  /** Connects the frames of linked nodes with what serves them. */
+  /** Registers the handlers for frames from linked nodes. */
   #serveNodes(dialedSessions: DialedSessions, systems: JoinedSystems): void {
     const { messages, remote } = this
     const serveAsClient: RoleHandler = (_from, frame, text, link) => {
@@ -261,7 +264,7 @@ export class RunningFabric {
     )
   }
 
-  /** Connections that may not take as much as is sent to them. */
+  /** Yields the connections to watch for slow consumers. */
   *#outlets() {
     const { exchange, sessions } = this.host
     for (const session of sessions) {

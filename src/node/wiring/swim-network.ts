@@ -1,4 +1,4 @@
-/** The links and the directory of nodes, as failure detection uses them. */
+/** Adapts the links and the node directory for failure detection. */
 import {
   type Catalog,
   type FabricDirectory,
@@ -13,7 +13,9 @@ import type { SwimMessage } from '../../wire/index.ts'
 interface SwimParts {
   readonly peers: Peers
   readonly sync: Sync
-  /** Links over which everything is shared: without those between a leaf and a hub. */
+  /**
+   * The mesh links, over which all state is shared. Links between a leaf and a hub are excluded.
+   */
   readonly ordinary: MeshLinks
 }
 
@@ -30,7 +32,7 @@ export class SwimNetwork implements SwimLinks, FabricDirectory {
     this.#parts = parts
   }
 
-  /** What waits for the next frame to a node is sent before it. */
+  /** Sync data that is waiting for the next frame to the node is sent first. */
   send(target: string, message: SwimMessage): boolean {
     if (this.#parts === undefined) return false
     const { peers, sync } = this.#parts

@@ -1,5 +1,6 @@
 /**
- * The systems of a node: created from their definitions, and seen as one by the parts of the node.
+ * Creates a node's systems from their definitions, and presents them to the rest of the node as one
+ * object.
  */
 import { isThenable, withOwnMethods } from '../../base/index.ts'
 import type { Offers, RoleHandler } from '../../fabric/index.ts'
@@ -39,17 +40,17 @@ export interface ShownSystem extends SystemView {
 }
 
 export interface ListedTable extends SystemTable {
-  /** Of its system. */
+  /** The doctor codes of the table's system. */
   readonly codes: readonly string[]
-  /** Undefined: the system is switched off here. */
+  /** Returns undefined if the system is disabled on this node. */
   rows(isOfFabric: boolean): ReturnType<NonNullable<System['rows']>> | undefined
 }
 
 const OFF: System = { api: undefined, snapshot: () => undefined }
 
-/** What the systems do in the fabric. */
+/** The systems' combined handlers for fabric messages, frames and link events. */
 export interface JoinedSystems {
-  /** Which of them a message is for. */
+  /** Finds the system that a message is meant for. */
   receiverOf(message: FabricMessage): SystemMessages | undefined
   readonly frames: Readonly<Record<string, RoleHandler>>
   linked(nodeId: string, isUp: boolean): void
@@ -60,15 +61,15 @@ export class Systems {
   readonly roles: ReadonlyMap<unknown, NonNullable<System['roles']>[string]>
   readonly meters: ReadonlyMap<string, SystemMeter>
   readonly offers: SystemOffers & Pick<Offers, 'queues' | 'services'>
-  /** What systems answer at paths that all nodes have. */
+  /** The systems' handlers for the monitoring paths that all nodes have. */
   readonly paths: Readonly<Record<string, () => object>>
-  /** For the monitoring service. */
+  /** The systems as the monitoring service sees them. */
   readonly views: readonly ShownSystem[]
   readonly tables: readonly ListedTable[]
   readonly #systems: readonly System[]
   readonly #running: readonly Running[]
   readonly #byDefinition: ReadonlyMap<SystemDefinition, System>
-  /** Systems of programs, besides those of every node. */
+  /** True if the application has added its own systems to the built-in ones. */
   readonly #hasOthers: boolean
   #explanations: NonNullable<FabricPart['explanations']> = {}
 
@@ -110,8 +111,8 @@ export class Systems {
   }
 
   /**
-   * The system that a definition has created.
-   * @throws InvalidOptionError for one this node does not have
+   * Returns the system that was created from a definition.
+   * @throws {InvalidOptionError} If this node does not have the system.
    */
   of<Api, Snapshot>(definition: SystemDefinition<Api, Snapshot>): System<Api, Snapshot> {
     const system = this.#byDefinition.get(definition as SystemDefinition)
@@ -119,13 +120,13 @@ export class Systems {
       throw new InvalidOptionError(
         `this node has no system '${definition.name}'; hand it to createNode`,
       )
-    // It was created by this very definition.
+    // The cast is safe, because this very definition created the system.
     return system as System<Api, Snapshot>
   }
 
   /**
-   * A function that is being registered, as the systems have it.
-   * @throws RegistrationError
+   * Lets the systems wrap a function that is being registered.
+   * @throws {RegistrationError} If the function has an option of a system that is disabled.
    */
   wrap(fn: RegisteredFunction, options: FunctionOptions): RegisteredFunction {
     return this.#running.reduce((wrapped, one) => wrappedBy(one, wrapped, options), fn)
@@ -138,7 +139,10 @@ export class Systems {
     ])
   }
 
-  /** Undefined: the node answers from the catalog of the fabric. */
+  /**
+   * Returns a system's copy of the catalog, or undefined if the node answers from the fabric's
+   * catalog.
+   */
   catalogCopy(): CatalogReader | undefined {
     return this.#systems.map((system) => system.catalogCopy?.()).find((copy) => copy !== undefined)
   }
@@ -151,12 +155,15 @@ export class Systems {
     return Object.assign({}, ...this.#systems.map((system) => system.facts?.()))
   }
 
-  /** Explains something of a kind that a system declares; undefined before the start. */
+  /**
+   * Explains a subject of a kind that a system declares. Returns undefined for an unknown kind, or
+   * before the node has started.
+   */
   explain(kind: string, name: string): Explanation | Promise<Explanation> | undefined {
     return Object.hasOwn(this.#explanations, kind) ? this.#explanations[kind]?.(name) : undefined
   }
 
-  /** Undefined: there is nothing to wait for. */
+  /** Returns undefined if there is nothing to wait for. */
   restore(): Promise<unknown> | undefined {
     return allOf(this.#systems.map((system) => system.restore?.()))
   }
@@ -182,7 +189,7 @@ export class Systems {
     }
   }
 
-  /** Undefined: there is nothing to wait for. */
+  /** Returns undefined if there is nothing to wait for. */
   start(): Promise<unknown> | undefined {
     return allOf(this.#systems.map((system) => system.start?.()))
   }
@@ -227,7 +234,10 @@ export class Systems {
   }
 }
 
-/** Systems of programs may take methods out of what they get: `const { send } = fabric.router`. */
+/**
+ * Binds methods so that an application's own systems can destructure them: `const { send } =
+ * fabric.router`.
+ */
 function bindMethods(...parts: readonly (object | undefined)[]): void {
   for (const part of parts) if (part !== undefined) withOwnMethods(part)
 }
@@ -261,22 +271,22 @@ function tablesOf({ definition: { capability, doctor, page }, system }: Running)
   }))
 }
 
-/** Undefined: there is nothing to wait for. */
+/** Returns undefined if there is nothing to wait for. */
 function allOf(works: readonly unknown[]): Promise<unknown> | undefined {
   const promises = works.filter(isThenable)
   return promises.length === 0 ? undefined : allSettled(promises)
 }
 
 /**
- * Waits for all, also when one fails: a system that is still starting can not be stopped.
- * @throws the first failure
+ * Waits for all promises even if one rejects, because a system that is still starting cannot be
+ * stopped. Then rejects with the first failure.
  */
 async function allSettled(works: readonly unknown[]): Promise<void> {
   const failed = (await Promise.allSettled(works)).find(({ status }) => status === 'rejected')
   if (failed !== undefined) throw (failed as PromiseRejectedResult).reason
 }
 
-/** Undefined: all of its metrics. */
+/** Returns the metrics to chart. Undefined means all of the system's metrics. */
 function chartsOf(definition: SystemDefinition): readonly string[] | undefined {
   const { charts, page } = definition
   if (charts === undefined && !definitions.includes(definition)) return undefined

@@ -1,9 +1,11 @@
 /**
- * Runs requests and answers them. A single command runs at once; several run in levels, by their
- * references, and the results of the last level are the answer.
+ * Runs requests and answers them. A single command runs immediately. Several commands run in
+ * levels, ordered by their references to each other, and the results of the last level are the
+ * answer.
  *
- * A request whose functions are synchronous costs no promise and no timer. All others share one
- * timer for their deadlines. The answer is passed to `respond` exactly once, whatever happens.
+ * A request whose functions are all synchronous needs no promise and no timer. All other requests
+ * share one timer for their deadlines. The answer is passed to `respond` exactly once, whatever
+ * happens.
  */
 import { DeadlineQueue, LinkedList, type Tracer, type TraceSpan } from '../../base/index.ts'
 import {
@@ -37,14 +39,14 @@ import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 export interface ExecutorDeps extends RunDeps {
   readonly registry: Registry
   readonly tracer?: Tracer | undefined
-  /** Undefined: every caller may do all. */
+  /** The rights of callers, or undefined if no caller is restricted. */
   readonly rights?: CallRights | undefined
 }
 
 export interface ExecutorOptions extends RunOptions {
-  /** Requests of one connection that may run at once. */
+  /** The maximum number of requests that one connection may have running at once. */
   readonly requestsInFlightMax: number
-  /** Commands in one request. */
+  /** The maximum number of commands in one request. */
   readonly commandsMax: number
 }
 
@@ -60,7 +62,7 @@ export interface ExecutorSnapshot {
 export class Executor {
   readonly #deps: ExecutorDeps
   readonly #options: ExecutorOptions
-  /** What all running requests share. */
+  /** The state that all running requests share. */
   readonly #host: RunHost
   #isStopping = false
 
@@ -95,8 +97,8 @@ export class Executor {
   }
 
   /**
-   * The same for a request that waits for something, or reports before it ends.
-   * @returns a function that aborts it; then there is no answer
+   * Like `execute`, for a request that waits for events or sends reports before it ends.
+   * @returns A function that aborts the request. No answer is sent after that.
    */
   follow(
     request: RpcRequest,
@@ -121,11 +123,13 @@ export class Executor {
   }
 
   /**
-   * Runs one command for another node: here, or not at all.
-   * @param remainingMs what is left of the command's time
-   * @param span of the work, if it is traced; the caller ends it
-   * @param reporter undefined: the other node waits for the outcome only
-   * @returns a function that aborts the command; then `outcome` is not called
+   * Runs one command for another node. The command runs on this node or fails, and is never
+   * forwarded.
+   * @param remainingMs The time left until the command's deadline.
+   * @param span The span of the work, if it is traced. The caller must end it.
+   * @param reporter Receives partial results and progress. It is undefined if the other node waits
+   *   only for the outcome.
+   * @returns A function that aborts the command. `outcome` is not called after that.
    */
   executeCommand(
     cmd: Command,
@@ -152,7 +156,7 @@ export class Executor {
     }
   }
 
-  /** Aborts the requests of a closed connection; their answers are dropped. */
+  /** Aborts the requests of a closed connection, and discards their answers. */
   abandon(source: RequestSource): void {
     for (const run of source.inFlight.values()) (run as Run).drop('the caller disconnected')
   }
@@ -169,20 +173,26 @@ export class Executor {
     }
   }
 
-  /** Those that are not answered yet, commands of other nodes included. */
+  /**
+   * Returns the requests that have not been answered yet, including commands run for other nodes.
+   */
   requests(): readonly RpcRequest[] {
     return [...this.#host.running.values()].map(({ request }) => request)
   }
 
   /**
-   * Functions that run or wait here, in the order in which their requests began.
-   * @param max requests that are looked at
+   * Returns the calls that are running or waiting on this node, in the order in which their
+   * requests started.
+   * @param max The maximum number of requests to inspect.
    */
   openCalls(max: number): readonly OpenCall[] {
     return this.#host.running.values(max).flatMap((run) => run.openCalls())
   }
 
-  /** From now on, new requests are answered with "overloaded": the node is stopping. */
+  /**
+   * Makes the executor answer all new requests with "overloaded". Called when the node starts to
+   * shut down.
+   */
   refuseMore(): void {
     this.#isStopping = true
   }
@@ -203,7 +213,7 @@ export class Executor {
     return requestSpan(tracer, request)
   }
 
-  /** False: the request was answered with the reason why it is refused. */
+  /** Admits a request. If it is refused, this answers it with the reason and returns false. */
   #accepts(request: RpcRequest, source: RequestSource, respond: (text: string) => void): boolean {
     this.#host.counters.requests++
     const refused = this.#refusal(source)
@@ -214,7 +224,7 @@ export class Executor {
     return false
   }
 
-  /** Why a request is refused; undefined when it is accepted. */
+  /** Returns the error with which a new request is refused, or undefined if it is accepted. */
   #refusal({ inFlight }: RequestSource): RpcErrorObject | undefined {
     if (this.#isStopping) return overloaded('the node is stopping', 1)
     const { requestsInFlightMax: max } = this.#options
@@ -245,8 +255,8 @@ export class Executor {
 }
 
 /**
- * How long a caller that met a full queue should wait, seconds: about the time a few typical calls
- * need.
+ * How many seconds a caller should wait after hitting the in-flight limit. This is about the time
+ * that a few typical calls take.
  */
 const RETRY_AFTER_SECONDS = 0.1
 

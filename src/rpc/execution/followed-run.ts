@@ -1,10 +1,10 @@
 /**
- * Requests whose commands wait for more than each other, or whose caller hears of them before they
- * end.
+ * Runs requests whose commands wait for external events, or whose caller gets reports before the
+ * request ends.
  *
- * A command starts as soon as it has what it refers to and what its caller says it waits for. So no
- * command waits for what another one needs. The answer has the same results as that of any other
- * request: those of the last level.
+ * A command starts as soon as the results that it refers to and the events that it waits for are
+ * available. So no command is held up by what another command needs. As with any other request, the
+ * answer holds the results of the last level.
  */
 import { isThenable } from '../../base/index.ts'
 import {
@@ -36,13 +36,15 @@ export class FollowedRun extends Run {
   readonly #levels = new Map<string, number>()
   readonly #results: GraphResults
   readonly #referredBy: ReferredCommand
-  /** What each command that has not started still needs. */
+  /**
+   * For each command that has not started, the names of the results and events that it still needs.
+   */
   readonly #needed = new Map<string, Set<string>>()
   readonly #unmet = new Map<string, Wait>()
   #unfinished = new Set<string>()
   #begun: Wait[] = []
   #hasEnded = false
-  /** Until the last thing came that a command waited for. */
+  /** The time from the start of the request until the latest awaited event arrived. */
   #waitedMs = 0
 
   constructor(following: Following, ...run: ConstructorParameters<typeof Run>) {
@@ -89,7 +91,7 @@ export class FollowedRun extends Run {
     this.#provide(name)
   }
 
-  /** Goes on after something asynchronous, unless the request has failed meanwhile. */
+  /** Continues after an asynchronous step, unless the request has failed in the meantime. */
   #continue(step: () => void): void {
     if (this.answered) return
     try {
@@ -109,7 +111,7 @@ export class FollowedRun extends Run {
     for (const needed of this.#needed.values()) needed.delete(name)
   }
 
-  /** Starts what has all it needs, and what can start because of that. */
+  /** Starts every command whose inputs are ready, and repeats until no more can start. */
   #startReady(): void {
     for (let hasStarted = true; hasStarted && !this.answered; ) {
       hasStarted = false
@@ -141,7 +143,8 @@ export class FollowedRun extends Run {
   #completed(cmd: Command, value: unknown): void {
     const fn = localFunction(this.#functions.get(cmd.name))
     if (fn !== undefined) fn.ended++
-    // What was waited for must not count as used by a function that failed.
+    // A failure on another node must fail the request. Otherwise the events that the failed
+    // function waited for would count as consumed.
     const text = this.#results.keep(cmd.name, value, fn === undefined)
     this.#unfinished.delete(cmd.name)
     this.#wentOn('command_completed', cmd, text)
@@ -165,7 +168,10 @@ export class FollowedRun extends Run {
     )
   }
 
-  /** It is not known when each began: after the last thing that was waited for, at the earliest. */
+  /**
+   * The start time of each call is not recorded. The arrival of the latest awaited event is used as
+   * the earliest possible start.
+   */
   override openCalls(): readonly OpenCall[] {
     return this.unfinished().map(({ name }) => ({
       fn: this.#functions.get(name) as RegisteredFunction,
@@ -185,7 +191,10 @@ export class FollowedRun extends Run {
     else void Promise.allSettled(ends).then(respond)
   }
 
-  /** A request that only waits has run nothing: its caller may repeat it elsewhere. */
+  /**
+   * A request that is still waiting has run nothing. It is refused in a way that lets its caller
+   * retry on another node.
+   */
   override stop(): void {
     if (this.answered || this.#needed.size < this.#byName.size) return super.stop()
     const details = `${NODE_STOPPING}; retry after 1 s`

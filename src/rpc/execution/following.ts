@@ -1,47 +1,48 @@
 /**
- * What a request can have besides commands: things that they wait for, and somebody who hears of it
- * before it ends.
+ * The extras of a followed request: the events that its commands wait for, and the callbacks that
+ * get reports before it ends.
  */
 import type { Reporters } from './run.ts'
 
 export interface Following extends Reporters {
-  /** By the names under which commands refer to what came. */
+  /** The waits, keyed by the names under which commands refer to the awaited values. */
   readonly waits: ReadonlyMap<string, Wait>
-  /** Longest time for all of it; that of the node holds too. */
+  /** The timeout of the whole request. The node's own deadline also applies. */
   readonly timeoutMs: number
-  /** Called when a wait is over, and when a command begins or ends. */
+  /** Called when an awaited event arrives, and when a command starts or completes. */
   onStep?(step: FollowedStep): void
-  /** The request has ended, whether it was answered or not. */
+  /** Called when the request has ended, whether or not it was answered. */
   onEnd(): void
 }
 
 export interface Wait {
-  /** The command that waits. */
+  /** The name of the command that is waiting. */
   readonly command: string
-  /** For people: `a message on payments.17`. */
+  /** A readable description of the awaited event, such as `a message on payments.17`. */
   readonly what: string
-  /** Resolves with what came; rejects when it can not come any more. */
+  /** Starts waiting. Resolves with the awaited value, and rejects if it can no longer arrive. */
   begin(): Promise<unknown>
-  /** What there was instead, so far. */
+  /** Describes what has arrived so far instead of the awaited event. */
   seen(): string
   /**
-   * Called once when the request ends, if the wait has begun. An answer waits for it.
-   * @param isUsed what came was used, and the request succeeds
+   * Called once when the request ends, if the wait was started. A successful answer is delayed
+   * until the returned promise settles.
+   * @param isUsed Whether the awaited value was used and the request succeeded.
    */
   end(isUsed: boolean): Promise<unknown> | undefined
 }
 
 export interface FollowedStep {
   readonly stage: 'resolved' | 'command_started' | 'command_completed'
-  /** Of the command, or of what came. */
+  /** The name of the command, or of the wait that was resolved. */
   readonly name: string
   readonly command: string
   readonly level: number
-  /** The result, or what came, as JSON; null at the beginning of a command. */
+  /** The command's result or the awaited value, as JSON. It is null when a command starts. */
   readonly text: string | null
 }
 
-/** What an unanswered wait is reported as, in the `explanation` of the error. */
+/** Describes a wait whose event did not arrive, in the `explanation` of the timeout error. */
 export interface UnmetWait {
   readonly name: string
   readonly command: string

@@ -1,6 +1,6 @@
 /**
- * The results of the commands of one request: what references to them are replaced by, and how much
- * they may come to.
+ * Holds the results of one request's commands, substitutes them for references, and limits their
+ * total size.
  */
 import { type Command, encodeJson, parseJson, RpcError, remoteFailure } from '../../wire/index.ts'
 import {
@@ -13,9 +13,9 @@ import {
 import type { RunHost } from './run.ts'
 
 export class GraphResults {
-  /** JSON texts, by name. */
+  /** The JSON text of each result, keyed by name. */
   readonly texts = new Map<string, string>()
-  /** Characters of results and references so far. */
+  /** The total characters of the results and substituted references so far. */
   spent = 0
   readonly #charactersMax: number
   readonly #resolve: Resolve
@@ -37,7 +37,7 @@ export class GraphResults {
     })
   }
 
-  /** The arguments of a command, with results in the place of references. */
+  /** Returns the arguments of a command, with references replaced by results. */
   argumentsOf(cmd: Command): {
     args: readonly unknown[]
     kwargs: Readonly<Record<string, unknown>>
@@ -52,9 +52,12 @@ export class GraphResults {
   }
 
   /**
-   * @param raises whether a failure on another node fails the request; else it is a result.
-   * @returns its text.
-   * @throws RpcError, RangeError
+   * Stores the result of a command.
+   * @param raises Whether a failure on another node fails the request. Otherwise the failure is
+   *   stored as the result.
+   * @returns The JSON text of the result.
+   * @throws {RpcError} If `raises` is true and the value is a failure from another node.
+   * @throws {RangeError} If the results exceed the size limit.
    */
   keep(name: string, value: unknown, raises: boolean): string {
     const text = encodeJson(value)
@@ -68,7 +71,8 @@ export class GraphResults {
   }
 
   /**
-   * References multiply: without this limit, a few short commands could build results without end.
+   * Counts characters against the size limit. References multiply data, so without the limit a few
+   * short commands could build results of unbounded size.
    */
   spend(characters: number): void {
     this.spent += characters

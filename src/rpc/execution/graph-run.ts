@@ -1,6 +1,6 @@
 /**
- * Requests of several commands: resolves references, orders the commands into levels, and runs the
- * commands of a level side by side.
+ * Runs requests that have several commands. It resolves references, orders the commands into
+ * levels, and runs the commands of each level concurrently.
  */
 import { isThenable, type TraceSpan } from '../../base/index.ts'
 import {
@@ -18,12 +18,15 @@ import { commandsByName, levelsOf, referencesOf, referredCommands } from './refe
 import { isTracked, localFunction, type OpenCall, Run } from './run.ts'
 
 /**
- * Characters of results and references that one request may process before other requests get a
- * turn: a few milliseconds of work.
+ * How many characters of results and references one request may process before it yields to other
+ * requests. This amounts to a few milliseconds of work.
  */
 const TURN_CHARACTERS_MAX = 1024 * 1024
 
-/** Requests whose commands refer to each other, or are observed while they run. */
+/**
+ * Runs a request whose commands may refer to each other, or that asks for intermediate results or
+ * timings.
+ */
 export class GraphRun extends Run {
   readonly #tracked = isTracked(this.request)
   #levels: readonly (readonly Command[])[] = []
@@ -35,9 +38,9 @@ export class GraphRun extends Run {
   readonly #levelTimes: number[] = []
   readonly #records: IntermediateResult[] = []
   #commandsRun = 0
-  /** The number of processed characters at the last pause. */
+  /** The number of characters that had been processed when the run last yielded. */
   #spentAtRest = 0
-  /** Spans of the commands that have started, if the request is traced. */
+  /** The spans of the commands that have started, if the request is traced. */
   readonly #spans = new Map<string, TraceSpan>()
   readonly #byName = commandsByName(this.request.cmds)
   readonly #referredBy = referredCommands(this.#byName.keys())
@@ -93,7 +96,7 @@ export class GraphRun extends Run {
     }
   }
 
-  /** Continues after the pause for other requests. */
+  /** Resumes the run after it yielded to other requests. */
   #goOn(): void {
     if (this.answered) return
     try {
@@ -141,7 +144,7 @@ export class GraphRun extends Run {
     this.#pending--
   }
 
-  /** An asynchronous command has ended; its level may have failed meanwhile. */
+  /** Handles the result of an asynchronous command. The request may have failed in the meantime. */
   #completed(cmd: Command, value: unknown): void {
     if (this.answered) return
     try {

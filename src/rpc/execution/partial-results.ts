@@ -1,46 +1,60 @@
 /**
- * Partial results on their way to one caller, in order, and never more than it has room for.
+ * Sends partial results to one caller, in order and with flow control, so that the caller never
+ * gets more than it can take.
  *
- * The first of a burst leaves at once. Those that follow within the same turn of the timers leave
- * together.
+ * The first part of a burst is sent immediately. The parts that follow before the event loop next
+ * runs its timers are sent together.
  */
 import type { Cancel, Timers } from '../../base/index.ts'
 import { encodeJson } from '../../wire/index.ts'
 
-/** Receives what a function reports while it runs. */
+/** Receives the partial results and progress that a function reports while it runs. */
 export interface Reporter {
-  /** False: only progress is wanted. */
+  /** Whether the caller wants partial results. If false, it wants only progress. */
   readonly takesParts: boolean
-  /** Resolves when there is room for the next one; rejects when nobody wants more. */
+  /**
+   * Sends a partial result. Resolves when the caller can take the next one, and rejects if the
+   * caller wants no more.
+   */
   part(value: unknown): Promise<void>
   progress(progress: Progress): void
 }
 
-/** How far the work of a function is. */
+/** The progress that a function has reported. */
 export interface Progress {
-  /** 0 to 100; null: nobody knows. */
+  /** A number from 0 to 100, or null if it is unknown. */
   readonly percent: number | null
   readonly step: string | null
 }
 
 export interface PartialResultSenderOptions {
-  /** Parts that the caller takes ahead; 0: none, only progress. */
+  /**
+   * How many parts may be sent ahead of those that the caller has consumed. With 0, only progress
+   * is sent.
+   */
   readonly window: number
-  /** Longest part, characters of JSON. */
+  /** The maximum size of one part, in characters of JSON. */
   readonly charactersMax: number
   /**
-   * @param parts JSON texts.
-   * @param progress the latest, if it is news.
-   * @param isLast the function has ended
+   * Sends one report to the caller.
+   * @param parts The JSON text of each part.
+   * @param progress The latest progress, if it has changed since the last report.
+   * @param isLast Whether this is the final report, sent because the function has ended.
    */
   send(parts: readonly string[], progress: Progress | undefined, isLast: boolean): void
 }
 
-/** Parts that the caller has not taken, characters; the last one may exceed it. */
+/**
+ * The maximum characters in parts that the caller has not consumed yet. The last part may exceed
+ * this limit.
+ */
 const CHARACTERS_MAX = 1024 * 1024
-/** Parts that leave together, characters. */
+/** The maximum characters in the parts that are sent together. */
 const TOGETHER_CHARACTERS_MAX = 128 * 1024
-/** Parts of a function that does not await its reports, and their characters. */
+/**
+ * The limits on the number and size of buffered parts, for a function that does not await its
+ * reports.
+ */
 const UNSENT_MAX = 10_000
 const UNSENT_CHARACTERS_MAX = 64 * 1024 * 1024
 
@@ -55,12 +69,12 @@ export class PartialResultSender implements Reporter {
   readonly #timers: Timers
   readonly #options: PartialResultSenderOptions
   readonly #unsent: string[] = []
-  /** Lengths of the parts on their way. */
+  /** The lengths of the parts that were sent and that the caller has not consumed yet. */
   readonly #ahead: number[] = []
-  /** Of all parts that the caller has not taken. */
+  /** The total characters of all parts that the caller has not consumed, whether sent or not. */
   #characters = 0
   #sent = 0
-  /** Something was sent, and not the last of it. */
+  /** Whether a report has been sent and the final one has not. */
   #isOpen = false
   #progress: Progress | undefined
   #waiters: Waiter[] = []
@@ -76,7 +90,10 @@ export class PartialResultSender implements Reporter {
     return this.#options.window > 0
   }
 
-  /** @throws EncodingError, RangeError */
+  /**
+   * @throws {EncodingError} If the value cannot be encoded as JSON.
+   * @throws {RangeError} If the part is too large, or too many parts are buffered.
+   */
   part(value: unknown): Promise<void> {
     if (!this.takesParts) return TAKEN
     const { charactersMax } = this.#options
@@ -100,7 +117,8 @@ export class PartialResultSender implements Reporter {
       this.#ended === undefined
         ? new Promise<void>((resolve, reject) => this.#waiters.push({ resolve, reject }))
         : Promise.reject(this.#ended)
-    // A function may report without awaiting: its process must not end because the caller has gone.
+    // A function may report without awaiting. An unhandled rejection must not crash the process
+    // just because the caller has disconnected.
     room.catch(() => {})
     return room
   }
@@ -111,7 +129,7 @@ export class PartialResultSender implements Reporter {
     this.#flow()
   }
 
-  /** The caller has taken so many parts since the beginning. */
+  /** Records the total number of parts that the caller has consumed so far. */
   taken(count: number): void {
     while (this.#sent - this.#ahead.length < count && this.#ahead.length > 0)
       this.#characters -= this.#ahead.shift() as number
@@ -120,7 +138,7 @@ export class PartialResultSender implements Reporter {
     for (const { resolve } of this.#waiters.splice(0)) resolve()
   }
 
-  /** The function has ended: sends all that is left, whether there is room or not. */
+  /** Called when the function has ended. Sends all remaining parts, regardless of flow control. */
   finish(): void {
     if (this.#ended !== undefined) return
     this.#send(true)
@@ -128,7 +146,7 @@ export class PartialResultSender implements Reporter {
     this.stop(new Error('the call has ended'))
   }
 
-  /** Nobody wants more. */
+  /** Stops sending because no more parts are wanted, and rejects the pending reports. */
   stop(reason: Error): void {
     this.#ended ??= reason
     this.#endPause?.()
@@ -136,7 +154,7 @@ export class PartialResultSender implements Reporter {
     for (const { reject } of this.#waiters.splice(0)) reject(reason)
   }
 
-  /** For one more part than the caller has not taken yet. */
+  /** Returns whether the window has space for one more part. */
   #hasRoom(): boolean {
     return (
       this.#unsent.length + this.#ahead.length < this.#options.window &&
@@ -152,7 +170,7 @@ export class PartialResultSender implements Reporter {
     })
   }
 
-  /** False: there was nothing to send, or no room. */
+  /** Sends as many parts as the window allows. Returns false if nothing was sent. */
   #send(isEnding: boolean): boolean {
     const { charactersMax, send, window } = this.#options
     const togetherMax = Math.min(TOGETHER_CHARACTERS_MAX, charactersMax)
@@ -162,7 +180,7 @@ export class PartialResultSender implements Reporter {
       let characters = 0
       while (this.#unsent.length > 0 && (isEnding || this.#ahead.length < window)) {
         const [text] = this.#unsent as [string]
-        // With the comma.
+        // Add one character for the separating comma.
         characters += text.length + 1
         if (parts.length > 0 && characters > togetherMax) break
         this.#unsent.shift()

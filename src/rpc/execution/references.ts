@@ -1,10 +1,11 @@
 /**
  * The dependency graph of a request: which commands refer to which, in which levels they run, and
- * how results replace references.
+ * how references are replaced by results.
  *
- * A reference is a string anywhere in `args` or `kwargs` (array elements, object values, never
- * keys) that equals another command's name, or begins with it and a dot. If several names fit, the
- * longest counts: names may contain dots. A command's own name is an ordinary string.
+ * A reference is a string anywhere in `args` or `kwargs` (in array elements and object values, but
+ * never in keys) that equals another command's name, or starts with that name and a dot. Names may
+ * contain dots, so if several names match, the longest one wins. A command's own name is an
+ * ordinary string.
  */
 import {
   type Command,
@@ -17,27 +18,29 @@ import {
   valueText,
 } from '../../wire/index.ts'
 
-/** Commands refer to each other in a circle; nothing has run. */
+/** Thrown if commands refer to each other in a cycle. No command has run. */
 class CycleError extends Error {
   override readonly name = 'CycleError'
   readonly code = 'command_cycle'
 }
 
-/** Commands by name; the last one of several with the same name counts. */
+/** Indexes commands by name. If several have the same name, the last one wins. */
 export function commandsByName(cmds: readonly Command[]): Map<string, Command> {
   const byName = new Map<string, Command>()
   for (const cmd of cmds) byName.set(cmd.name, cmd)
   return byName
 }
 
-/** Finds the command that a text refers to. */
+/** Returns the name of the command that a string refers to, if any. */
 export type ReferredCommand = (text: string) => string | undefined
 
 export function referredCommands(names: Iterable<string>): ReferredCommand {
   const known = new Set(names)
   const lengths = new Set<number>()
   for (const name of known) if (name.includes('.')) lengths.add(name.length)
-  /** Lengths of the names with dots, longest first. Nearly every request has none. */
+  /**
+   * The lengths of the names that contain dots, longest first. Most requests have no such names.
+   */
   const dotted = [...lengths].sort((a, b) => b - a)
   return (text) => {
     if (known.has(text)) return text
@@ -54,9 +57,9 @@ export function referredCommands(names: Iterable<string>): ReferredCommand {
 }
 
 /**
- * Levels in running order: each command sits one above the highest of those it refers to (Kahn's
- * algorithm, a level at a time).
- * @throws CycleError naming the commands of one cycle
+ * Groups commands into levels, in execution order. Each command is one level above the highest
+ * command that it refers to (Kahn's algorithm, one level at a time).
+ * @throws {CycleError} If the references form a cycle. The message names the commands of one cycle.
  */
 export function levelsOf(
   byName: ReadonlyMap<string, Command>,
@@ -95,7 +98,7 @@ export function levelsOf(
   return levels
 }
 
-/** Names of the commands whose results a command uses. */
+/** Returns the names of the commands whose results a command uses. */
 export function referencesOf(cmd: Command, referredBy: ReferredCommand): Set<string> {
   const names = new Set<string>()
   collectReferences(cmd.args, referredBy, names)
@@ -121,8 +124,8 @@ function collectReferences(value: unknown, referredBy: ReferredCommand, into: Se
 }
 
 /**
- * Follows references from any command that is left over. Each leads to another one, so the walk
- * must close a circle.
+ * Finds a cycle by following references from any command that could not be scheduled. Each such
+ * command refers to another one, so the walk must come back to a command that it has visited.
  */
 function cycleIn(waitsFor: ReadonlyMap<string, ReadonlySet<string>>): string[] {
   const path: string[] = []
@@ -135,8 +138,9 @@ function cycleIn(waitsFor: ReadonlyMap<string, ReadonlySet<string>>): string[] {
 }
 
 /**
- * The value with every reference replaced by the result it names. Results are JSON text: each
- * consumer gets a value of its own, and lexemes survive.
+ * Returns the value with every reference replaced by the result that it names. Results are stored
+ * as JSON text, so each consumer gets its own copy, and literals such as `1.0` are preserved
+ * exactly.
  */
 export function substitute(value: unknown, resolve: Resolve): unknown {
   if (typeof value === 'string') {
@@ -154,23 +158,24 @@ export function substitute(value: unknown, resolve: Resolve): unknown {
 }
 
 /**
- * JSON text of the result that a string refers to, or undefined when the string is just a string.
+ * Returns the JSON text of the result that a string refers to, or undefined if the string is not a
+ * reference.
  */
 export type Resolve = (text: string) => string | undefined
 
 export interface ResolverDeps {
   readonly referredBy: ReferredCommand
-  /** Finished results, by command name. */
+  /** The JSON text of the finished results, keyed by command name. */
   readonly results: ReadonlyMap<string, string>
-  /** The path leads nowhere: the string stays as it is. */
+  /** Called if the path of a reference matches no field. The string is then left unchanged. */
   readonly unresolved: (reference: string) => void
-  /** Called with the size of every text that is inserted; throws at the limit. */
+  /** Called with the size of every inserted text. It throws when the size limit is exceeded. */
   readonly spend: (characters: number) => void
 }
 
 /**
- * Resolves the references of one request. Each result whose members are used is parsed once,
- * however many references do so.
+ * Creates the resolver for the references of one request. A result whose members are used is
+ * scanned only once, however many references use them.
  */
 export function createResolver({ referredBy, results, spend, unresolved }: ResolverDeps): Resolve {
   const membersOf = new Map<string, ReadonlyMap<string, number>>()
@@ -205,7 +210,7 @@ export function createResolver({ referredBy, results, spend, unresolved }: Resol
   }
 }
 
-/** Longer results are passed on as text, without parsing their values. */
+/** Results longer than this are passed on as raw JSON, without being parsed. */
 const PARSED_CHARACTERS_MAX = 64 * 1024
 
 function valueFrom(text: string): unknown {
@@ -215,8 +220,8 @@ function valueFrom(text: string): unknown {
 }
 
 /**
- * Turns a value that contains carried text (after substitution into an array, say) into one carried
- * value.
+ * Converts a value that contains `RawJson` members, such as an array after substitution, into a
+ * single `RawJson`.
  */
 export function carriedWhole(value: unknown): unknown {
   return typeof value === 'object' &&

@@ -1,21 +1,21 @@
 /**
- * When requests begin and end. Reading the clock is a large part of what measuring costs, so one
- * reading serves two successive requests within a turn of the event loop: the second one was
- * waiting for the first, and begins when that one ends.
+ * Measures when requests start and end. Reading the clock is a large part of the cost of measuring,
+ * so two consecutive requests in one turn of the event loop share a reading. The second request was
+ * waiting for the first, so it starts when the first one ends.
  */
 import type { Clock } from '../../base/index.ts'
 
 export interface RequestTimes {
   /**
-   * Monotonic milliseconds.
-   * @param isOfConnection false for a call made in-process, which waited for no other
+   * Returns the start time of a request, in monotonic milliseconds.
+   * @param isOfConnection False for an in-process call, which did not wait for another request.
    */
   begin(isOfConnection: boolean): number
   end(): number
 }
 
 export function createRequestTimes(clock: Pick<Clock, 'monotonic'>): RequestTimes {
-  /** When the last request of this turn ended, if that was measured. */
+  /** When the previous request of this turn ended, if that was measured. */
   let endedMs: number | undefined
   const forgetEnd = (): void => {
     endedMs = undefined

@@ -1,4 +1,7 @@
-/** Requests of one command, by far the most frequent ones: they need no graph and no levels. */
+/**
+ * Runs requests that have a single command. They are by far the most common, and need no graph or
+ * levels.
+ */
 import { isThenable, type TraceSpan } from '../../base/index.ts'
 import {
   type Command,
@@ -13,15 +16,18 @@ import type { RemoteOutcome } from '../forwarding/command-targets.ts'
 import { type RequestSource, Run, type RunHost } from './run.ts'
 
 /**
- * A command that is aborted after this share of its time was too slow: messages take their time
- * both ways.
+ * A command that is aborted after this fraction of its timeout counts as timed out. The margin
+ * allows for network latency in both directions.
  */
 const EXPIRED_SHARE = 0.95
-/** A command that takes longer may have kept all others waiting. */
+/** A command that takes longer than this is reported, because it may have blocked all others. */
 const LONG_MS = 1_000
-/** How every implementation prints the failure of a function that ran on another node. */
+/** In every implementation, the JSON of a failure on another node starts with this text. */
 const FAILURE_START = '{"error"'
-/** The command is on its way to another node, and the run gets its outcome without a promise. */
+/**
+ * Signals that the command was sent to another node, and that the run gets its outcome through a
+ * callback instead of a promise.
+ */
 const SENT = Symbol('sent')
 
 /** Receives the outcome of a command that ran for another node. */
@@ -52,12 +58,12 @@ abstract class OneCommandRun extends Run {
     )
   }
 
-  /** The function's result, a promise of it, or {@link SENT}. */
+  /** Starts the command. Returns the function's result, a promise of it, or {@link SENT}. */
   protected abstract begin(cmd: Command): unknown
   protected abstract succeed(cmd: Command, value: unknown): void
 }
 
-/** One command whose result is the whole answer to a client. */
+/** Runs a single command whose result is the whole answer to a client. */
 export class SingleRun extends OneCommandRun implements RemoteOutcome {
   protected begin(cmd: Command): unknown {
     const fn = this.host.targets.find(cmd, this.source.caller)
@@ -92,10 +98,12 @@ export class SingleRun extends OneCommandRun implements RemoteOutcome {
   }
 }
 
-/** One command for another node, which gets the outcome instead of a response. */
+/**
+ * Runs a single command for another node, and passes on its outcome instead of a response frame.
+ */
 export class CommandRun extends OneCommandRun {
   readonly #outcome: CommandOutcome
-  /** Aborted by the node that requested it. */
+  /** The span of the execution, if it is traced. The caller of `executeCommand` ends it. */
   readonly #execution: TraceSpan | undefined
 
   constructor(
@@ -137,7 +145,10 @@ export class CommandRun extends OneCommandRun {
     this.#outcome.succeeded(text)
   }
 
-  /** The other node stops waiting a moment before the time is over here. */
+  /**
+   * The requesting node gives up shortly before the deadline passes here, so a late abort is
+   * reported as a timeout.
+   */
   override drop(reason: string): void {
     const ranMs = this.host.deps.env.clock.monotonic() - this.startedMs
     if (ranMs >= this.limitMs * EXPIRED_SHARE) this.reportExpired()

@@ -1,18 +1,17 @@
 /**
- * The functions nodes have by themselves: those of every node, and those its systems declare. They
- * are not services, and some of them are about the node that is asked.
+ * The built-in functions of nodes: those that every node has, and those that its systems declare.
+ * They are not services, and some of them concern the node that receives the call.
  */
 
 /**
- * Where a command runs: on any node that has the function, or on the node it arrives at, unless it
- * names another cluster.
+ * Where a command runs. `anywhere` means any node that has the function. `where_it_arrives` means
+ * the node that receives the command, unless the command names another cluster.
  */
 export type Whereabouts = 'anywhere' | 'where_it_arrives'
 
 export interface BuiltinFunctions {
   /**
-   * Whether nodes have a function of this name by themselves, with or without the system it belongs
-   * to.
+   * Returns whether a name belongs to a built-in function, whether or not its system is enabled.
    */
   isBuiltin(name: string): boolean
   runsWhereItArrives(name: string): boolean
@@ -26,7 +25,7 @@ const OF_EVERY_NODE: Readonly<Record<string, Whereabouts>> = {
   node_report: 'where_it_arrives',
 }
 
-/** @param ofSystems what each system declares */
+/** @param ofSystems The functions that each system declares. */
 export function createBuiltinFunctions(
   ofSystems: readonly Readonly<Record<string, Whereabouts>>[] = [],
 ): BuiltinFunctions {

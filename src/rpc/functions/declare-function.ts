@@ -1,8 +1,11 @@
-/** The functions of the node's own systems: all of them take the call as their first argument. */
+/**
+ * Declares the functions of the node's own systems. All of them take the running call as their
+ * first argument.
+ */
 import type { FunctionOptions } from './function.ts'
 import type { ParameterInit } from './parameters.ts'
 
-/** @typeParam Name one of those that the system lists */
+/** @typeParam Name One of the function names that the system's definition lists. */
 export function declareFunction<Name extends string>(
   name: Name,
   summary: string,

@@ -1,22 +1,26 @@
-/** Functions that yield: each value is a partial result, and what they return is the result. */
+/**
+ * Support for generator functions. Each yielded value is a partial result, and the return value is
+ * the final result.
+ */
 import { encodeJson, RawJson } from '../../wire/index.ts'
 import type { RunningCall } from '../call.ts'
 import type { Invoke } from './registry.ts'
 
 /**
- * Longest list for a caller that waits for the end, characters: about what one answer can carry.
+ * The size limit of the yielded values that are collected for a caller that is not streaming. This
+ * is about as much as one answer can carry.
  */
 const LIST_CHARACTERS_MAX = 16 * 1024 * 1024
 
-/** Whether it is written as `function*` or `async function*`. */
+/** Returns whether a function is declared as `function*` or `async function*`. */
 export function isGenerator(fn: unknown): boolean {
   return /^\[object (?:Async)?GeneratorFunction\]$/.test(Object.prototype.toString.call(fn))
 }
 
 /**
- * Runs a generator to its end, as fast as its caller takes the parts. A caller that waits for the
- * result only gets what the function returns, or, if it returns nothing, the list of all it has
- * yielded.
+ * Wraps a generator so that it runs to completion, as fast as its caller consumes the parts. A
+ * caller that is not streaming gets the function's return value or, if it returns nothing, an array
+ * of all the values it yielded.
  */
 export function yielding(invoke: Invoke): Invoke {
   return async (args, call) => {

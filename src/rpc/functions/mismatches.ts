@@ -1,13 +1,18 @@
-/** Why a function does not fit a command: one reason for each requirement it fails. */
+/**
+ * Explains why a function does not match a command, with one reason for each requirement that it
+ * fails.
+ */
 import { parseVersion, satisfies } from '../../base/index.ts'
 import type { ExplainedReason } from '../../telemetry/index.ts'
 import type { Candidate } from './not-found.ts'
 import type { Selector } from './selector.ts'
 
-/** The properties that a command can require, for functions of any node. */
+/** The properties of a local or remote function that a command can require. */
 type FunctionSample = Pick<Candidate, 'function_id' | 'version' | 'cluster_id' | 'resources'>
 
-/** Empty for a function that fits. */
+/**
+ * Returns the reasons why a function does not match a selector. The list is empty if it matches.
+ */
 export function mismatches(
   { cluster_id, function_id, resources, version }: FunctionSample,
   selector: Selector,

@@ -1,6 +1,6 @@
 /**
- * The explanation for a caller when no function fits its command: every candidate that it may see,
- * or that there is none.
+ * Builds the explanation that a caller gets if no function matches its command. It lists every
+ * candidate that the caller may see, or says that there is none.
  */
 import type { Caller } from '../call.ts'
 
@@ -10,7 +10,7 @@ export interface Candidate {
   readonly node_id: string
   readonly cluster_id: string
   readonly resources: readonly string[]
-  /** Why it did not qualify; empty for one that did. */
+  /** Why the candidate did not qualify. The list is empty if it did. */
   readonly reasons: readonly string[]
 }
 
@@ -19,26 +19,29 @@ export interface NotFoundExplanation {
   readonly fun: string
   readonly summary: string
   readonly candidates: readonly Candidate[]
-  /** Known names similar to the requested one, when that name is unknown. */
+  /** Known names that are similar to the requested one, if that name is unknown. */
   readonly similar: readonly string[]
 }
 
-/** Facts about a name without any known function. */
+/** Supplies hints about a name for which no function is known. */
 export interface Absence {
-  /** Known names that are similar to a misspelt one and visible to the caller. */
+  /** Returns the known names that are similar to a misspelled one and visible to the caller. */
   similar(name: string, known: readonly string[], caller: Caller): readonly string[]
-  /** Why this node has no function of the name, if another node may register one. */
+  /**
+   * Returns why this node has no function of this name, in cases where another node may have
+   * registered one.
+   */
   whyAbsent(name: string, caller: Caller): string | undefined
-  /** How to get a function that nodes have only on request. */
+  /** Returns how to enable a function that nodes provide only on request. */
   remedy?(name: string): string | undefined
   /**
-   * Nodes that should be linked and can not be reached, as far as the caller may see them: they may
-   * have the function.
+   * Returns the nodes that should be linked but are unreachable, as far as the caller may see them.
+   * One of them may have the function.
    */
   unreached?(caller: Caller): readonly string[]
 }
 
-/** How many nodes an explanation names. */
+/** The maximum number of unreachable nodes that an explanation lists. */
 const UNREACHED_MAX = 3
 
 export function noneQualifies(fun: string, candidates: readonly Candidate[]): NotFoundExplanation {
@@ -53,7 +56,7 @@ export function noneQualifies(fun: string, candidates: readonly Candidate[]): No
   }
 }
 
-/** @param known names, to suggest similar ones */
+/** @param known The known function names, from which similar ones are suggested. */
 export function unknownName(
   fun: string,
   known: readonly string[],

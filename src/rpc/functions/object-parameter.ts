@@ -1,4 +1,6 @@
-/** Functions that are asked with one optional object, whose fields keyword arguments override. */
+/**
+ * Declares functions that take one optional request object. Keyword arguments override its fields.
+ */
 import type { Call } from '../call.ts'
 import type { FunctionOptions } from './function.ts'
 

@@ -1,9 +1,10 @@
 /**
- * Parameters of a function, declared or read from its source, and the binding of a call's arguments
- * to them.
+ * The parameters of a function, either declared or read from its source, and the binding of a
+ * call's arguments to them.
  *
- * A Python caller may pass `add(1, b=2)`. JavaScript has no keyword arguments, so they are placed
- * by parameter name. Errors use Python's wording, since callers of both languages meet them.
+ * A Python caller may write `add(1, b=2)`. JavaScript has no keyword arguments, so they are put in
+ * position by parameter name. Errors use Python's wording, because callers in both languages see
+ * them.
  */
 import {
   counted,
@@ -23,8 +24,8 @@ export type ParameterKind =
   | 'var_keyword'
 
 /**
- * One declared parameter: a type word (`int`, `list[str]`), a JSON Schema with `default` and
- * `description`, or a Standard Schema.
+ * One declared parameter: a type name (`int`, `list[str]`), a JSON Schema that may have `default`
+ * and `description`, or a Standard Schema.
  */
 export type ParameterInit =
   | TypeInit
@@ -43,24 +44,27 @@ export interface Parameter {
   readonly hasDefault: boolean
   readonly default: unknown
   readonly doc: string
-  /** Checks the argument in place of `type`, also a missing one. */
+  /**
+   * The schema that validates the argument instead of `type`. It also runs if the argument is
+   * missing.
+   */
   readonly schema?: StandardSchema
   /**
-   * Of a schema that takes `undefined` and no null: JSON has turned the `undefined` of a caller
-   * into null.
+   * Whether a null argument is treated as missing. This is set for a schema that accepts
+   * `undefined` but not null, because JSON turns a caller's `undefined` into null.
    */
   readonly nullMeansMissing?: boolean
 }
 
-/** Arguments that do not fit the parameters, or have the wrong type. */
+/** Thrown if the arguments do not match the parameters or have the wrong type. */
 class ArgumentError extends Error {
   override readonly name = 'TypeError'
   readonly code = 'invalid_arguments'
 }
 
 /**
- * @param own parameters in the source: a default there, as in `(limit = 10)`, makes the declared
- *   parameter optional
+ * @param own The parameters in the function's source. A default there, as in `(limit = 10)`, makes
+ *   the declared parameter optional.
  */
 export function declaredParameters(
   init: Readonly<Record<string, ParameterInit>>,
@@ -109,7 +113,10 @@ function schemaParameter(name: string, schema: StandardSchema): Parameter {
   }
 }
 
-/** False also if the schema throws, or answers later. */
+/**
+ * Returns whether a schema accepts a value synchronously. Returns false if the schema throws or is
+ * asynchronous.
+ */
 function acceptsAtOnce(schema: StandardSchema, value: unknown): boolean {
   try {
     const verdict = schema['~standard'].validate(value)
@@ -122,9 +129,9 @@ function acceptsAtOnce(schema: StandardSchema, value: unknown): boolean {
 }
 
 /**
- * Parameters as the function's source names them, or undefined where the source does not show them
- * (native and bound functions, destructuring). Types are unknown, and the function applies its own
- * defaults.
+ * Reads the parameters from a function's source. Returns undefined if the source does not show
+ * their names, as with native functions, bound functions and destructuring. Their types are
+ * unknown, and the function applies its own defaults.
  */
 export function parametersOf(fn: (...args: never[]) => unknown): Parameter[] | undefined {
   const list = parameterList(Function.prototype.toString.call(fn))
@@ -159,8 +166,8 @@ function parameterList(source: string): string[] | undefined {
 }
 
 /**
- * The parts between the commas from `start` to the bracket that closes what is open there;
- * undefined: there is none.
+ * Returns the comma-separated items from `start` up to the closing parenthesis, or undefined if
+ * there is no such parenthesis.
  */
 function enclosedText(text: string, start: number): string[] | undefined {
   const items: string[] = []
@@ -184,7 +191,7 @@ const QUOTES = `"'\``
 const OPENING = '([{'
 const CLOSING = ')]}'
 
-/** Index of the quote that ends the string at `start`. */
+/** Returns the index of the quote that closes the string literal at `start`. */
 function stringEnd(text: string, start: number): number {
   const quote = text[start] as string
   let end = text.indexOf(quote, start + 1)
@@ -192,22 +199,25 @@ function stringEnd(text: string, start: number): number {
   return end < 0 ? text.length : end
 }
 
-/** Shape of a function's parameters, prepared once at registration. */
+/** A summary of a function's parameters, computed once at registration. */
 export interface Signature {
   readonly fun: string
   /**
-   * False: the names come from the source and arguments follow JavaScript's rules: any number of
-   * them, `undefined` where one is missing.
+   * Whether the parameters were declared. If not, their names come from the source and JavaScript's
+   * rules apply: any number of arguments is accepted, and missing ones are `undefined`.
    */
   readonly isDeclared: boolean
-  /** Undefined: unknown, any positional arguments pass. */
+  /**
+   * The parameters, or undefined if they are unknown. In that case any positional arguments are
+   * accepted.
+   */
   readonly parameters: readonly Parameter[] | undefined
   readonly positional: readonly Parameter[]
   readonly requiredCount: number
   readonly takesRest: boolean
   /**
-   * Whether the arguments of any parameter are checked or filled in. If not, a plain positional
-   * call needs no binding.
+   * Whether any parameter needs its argument checked or filled in. If not, a call with only
+   * positional arguments needs no binding.
    */
   readonly careful: boolean
 }
@@ -238,10 +248,10 @@ export function signatureOf(
 const NO_KWARGS: Readonly<Record<string, unknown>> = Object.freeze({})
 
 /**
- * The argument list to call the function with. Keyword-only parameters and the var-keyword one
- * follow the positional ones, in declaration order.
- * @param raw keep values as carried text, for functions that only pass them on
- * @throws ArgumentError
+ * Returns the argument list with which to call the function. Keyword-only parameters and the
+ * var-keyword parameter follow the positional ones, in declaration order.
+ * @param raw Whether to leave `RawJson` values unparsed, for functions that only pass them on.
+ * @throws {ArgumentError} If the arguments do not match the parameters.
  */
 export function bindArguments(
   signature: Signature,
@@ -327,8 +337,9 @@ function bindCarefully(
 const MISSING = Symbol('missing')
 
 /**
- * The argument for one parameter, or its default; {@link MISSING}: it has none.
- * @param left keyword arguments; the one that is used is removed
+ * Returns the argument for one parameter, or its default, or {@link MISSING} if it is required and
+ * has neither.
+ * @param left The keyword arguments that are still unused. The one that is used here is removed.
  */
 function argumentOf(
   { fun, isDeclared, positional }: Signature,
@@ -345,7 +356,7 @@ function argumentOf(
   if (!isPositional && !isKeyword) {
     if (parameter.required && isDeclared && schema === undefined) return MISSING
     const { default: value } = parameter
-    // The function may change what it gets.
+    // Clone the default, because the function may modify its argument.
     return typeof value === 'object' && value !== null ? structuredClone(value) : value
   }
   const value = isPositional ? args[index] : left.get(name)
@@ -356,13 +367,16 @@ function argumentOf(
   )
 }
 
-/** @throws ArgumentError */
+/**
+ * @throws {ArgumentError} If a keyword argument is unexpected or a required argument is missing.
+ */
 function assertAllBound(
   fun: string,
   left: ReadonlyMap<string, unknown>,
   missing: readonly string[],
 ): void {
-  // Checked first, since a misspelt name is often why another one is missing.
+  // Check this first, because a misspelled name is often the reason why another argument is
+  // missing.
   const unexpected = left.keys().next()
   if (!unexpected.done)
     throw new ArgumentError(`${fun}() got an unexpected keyword argument '${unexpected.value}'`)

@@ -1,6 +1,6 @@
 /**
- * Parameters that a Standard Schema declares: the function gets what the schemas make of its
- * arguments, or does not run.
+ * Validates parameters that are declared with a Standard Schema. The function receives the output
+ * of the schemas, and does not run if an argument is invalid.
  */
 import { isThenable, type StandardSchema } from '../../base/index.ts'
 import { type Conforming, conform } from '../../wire/index.ts'
@@ -15,9 +15,9 @@ export interface FunctionSchemas {
 }
 
 /**
- * The options with the schemas of a contract. Parameters keep the names that `params` or the source
- * gives them; others are `arg1`, `arg2`, ….
- * @param target the function; anything else has no source
+ * Returns the options with the schemas of a contract added. Parameters keep their names from
+ * `params` or from the source. Unnamed ones are called `arg1`, `arg2` and so on.
+ * @param target The function. For any other value, there is no source to read names from.
  */
 export function withSchemas(
   options: FunctionOptions,
@@ -38,8 +38,9 @@ export function withSchemas(
 }
 
 /**
- * The function with its arguments checked first; the same function if no parameter has a schema.
- * @throws RegistrationError
+ * Wraps a function so that its arguments are validated first. Returns the function unchanged if no
+ * parameter has a schema.
+ * @throws {RegistrationError} If the function has both schemas and the `raw` option.
  */
 export function withCheckedArguments(fn: RegisteredFunction): RegisteredFunction {
   const { parameters = [] } = fn.signature
@@ -55,8 +56,8 @@ export function withCheckedArguments(fn: RegisteredFunction): RegisteredFunction
     invoke(args, call) {
       const values = [...args]
       /**
-       * One after another, so that no rejection goes unhandled after an earlier argument has
-       * failed.
+       * Validate the arguments one after another, so that no rejection is left unhandled when an
+       * earlier argument fails.
        */
       const checkFrom = (first: number): unknown => {
         for (let at = first; at < parameters.length; at++) {
@@ -76,7 +77,7 @@ export function withCheckedArguments(fn: RegisteredFunction): RegisteredFunction
   }
 }
 
-/** Undefined: the parameter has no schema. */
+/** Validates one argument. Returns undefined if the parameter has no schema. */
 function checkArgument(
   { name, nullMeansMissing, schema }: Parameter,
   value: unknown,

@@ -1,8 +1,10 @@
-/** The requirements of a command, as the registry and the catalog search for it. */
+/**
+ * The requirements of a command, in the form in which the registry and the catalog are searched.
+ */
 import { parseConstraint, type VersionConstraint } from '../../base/index.ts'
 import type { Command } from '../../wire/index.ts'
 
-/** The function that a command needs. */
+/** Describes the function that a command needs. */
 export interface Selector {
   readonly fun: string
   readonly functionId: string | null
@@ -12,7 +14,7 @@ export interface Selector {
   readonly targetCluster: string | null
 }
 
-/** @throws ConstraintError for a malformed version constraint */
+/** @throws {ConstraintError} If the version constraint is malformed. */
 export function selectorOf(cmd: Command): Selector {
   return {
     fun: cmd.fun,
@@ -25,8 +27,8 @@ export function selectorOf(cmd: Command): Selector {
 }
 
 /**
- * A malformed version constraint, with the error name that callers of the reference implementation
- * know.
+ * Thrown for a malformed version constraint. It has the error name that callers of the Python
+ * implementation expect.
  */
 class ConstraintError extends Error {
   override readonly name = 'ValueError'

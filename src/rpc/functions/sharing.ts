@@ -1,19 +1,22 @@
 /**
- * Which functions publish their whole specification to other nodes; the summary is always
+ * Decides which functions publish their full specification to other nodes. The summary is always
  * published.
  */
 import { canonicalJson, namespaceMatches } from '../../wire/index.ts'
 import type { RpcSpec } from './spec.ts'
 
 interface SharePolicy {
-  /** `full` publishes specifications; anything else publishes summaries only. */
+  /** With `full`, specifications are published. With any other value, only summaries are. */
   readonly mode: string
   /**
-   * Namespaces or names whose specifications are published, each with everything below it; empty:
-   * all.
+   * The namespaces or names whose specifications are published, each including everything below it.
+   * An empty list means all.
    */
   readonly namespaces: readonly string[]
-  /** Largest specification that is published, bytes of its canonical text; null: no limit. */
+  /**
+   * The maximum size of a published specification, in bytes of its canonical text, or null for no
+   * limit.
+   */
   readonly bytesMax: number | null
 }
 

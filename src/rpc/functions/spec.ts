@@ -1,13 +1,16 @@
 /**
- * The published description of a function: shown by `rpc_list` and `rpc_describe`, and part of its
- * catalog entry.
+ * The published description of a function. `rpc_list` and `rpc_describe` show it, and it is part of
+ * the function's catalog entry.
  */
 import { jsonSchemaOf, type StandardSchema } from '../../base/index.ts'
 import type { FunctionIdentity } from '../../wire/index.ts'
 import type { Parameter, ParameterKind } from './parameters.ts'
 import type { TypeSpec } from './type-spec.ts'
 
-/** Documentation: a structured comment (summary, `Args:`, `Returns:`), or its parts. */
+/**
+ * The documentation of a function: either a docstring (a summary line, then `Args:` and `Returns:`
+ * sections), or an object with those parts.
+ */
 export type DocInit =
   | string
   | {
@@ -31,7 +34,10 @@ export interface SpecDoc {
   readonly return_doc: string
 }
 
-/** Extra field where a Standard Schema declares the type, and its library offers JSON Schema. */
+/**
+ * An extra field that is present if the type is declared with a Standard Schema whose library can
+ * produce JSON Schema.
+ */
 interface Described {
   readonly json_schema?: Readonly<Record<string, unknown>>
 }
@@ -61,7 +67,7 @@ export interface RpcSpec {
   readonly capabilities: readonly string[]
   readonly examples: readonly ExampleInit[]
   readonly spec_version: '1'
-  /** Hex SHA-256 of the canonical text of all the rest. */
+  /** The SHA-256, in hex, of the canonical text of all other fields. */
   readonly spec_digest: string
 }
 
@@ -74,7 +80,7 @@ export interface RpcSummary {
   readonly return_type: TypeSpec
   readonly spec_version: '1'
   readonly spec_digest: string
-  /** Capabilities besides `rpc`; left out when there are none. */
+  /** The function's capabilities other than `rpc`. The field is omitted if there are none. */
   readonly capabilities?: readonly string[]
 }
 
@@ -86,7 +92,9 @@ interface SpecParts
   readonly doc: DocInit | undefined
 }
 
-/** @param digest hex SHA-256 over the canonical text of the spec without its digest */
+/**
+ * @param digest Returns the SHA-256, in hex, of the canonical text of the spec without its digest.
+ */
 export function buildSpec(
   parts: SpecParts,
   digest: (spec: Omit<RpcSpec, 'spec_digest'>) => string,
@@ -134,8 +142,8 @@ function described(schema: StandardSchema | undefined): Described {
 }
 
 /**
- * The digest covers a default of null; the published spec leaves the null out, like every empty
- * field.
+ * A default of null is included in the digest, but omitted from the published spec, like every
+ * empty field.
  */
 function withoutNullDefault(parameter: SpecParameter): SpecParameter {
   if (parameter.default.json_value !== null) return parameter
@@ -143,7 +151,7 @@ function withoutNullDefault(parameter: SpecParameter): SpecParameter {
 }
 
 export function summaryOf(spec: RpcSpec): RpcSummary {
-  // Every function can be called, so this says nothing about one.
+  // Every function has the `rpc` capability, so listing it adds no information.
   const capabilities = spec.capabilities.filter((capability) => capability !== 'rpc')
   return {
     identity: spec.identity,
@@ -175,7 +183,7 @@ function specDoc(init: DocInit | undefined, name: string): SpecDoc {
 }
 
 /**
- * Reads a structured comment: summary line, description, an `Args:` section of `name: text` lines,
+ * Parses a docstring: a summary line, a description, an `Args:` section of `name: text` lines, and
  * a `Returns:` section.
  */
 function parseDoc(text: string, name: string): SpecDoc {

@@ -1,4 +1,4 @@
-/** The JSON Schema of a type in the vocabulary of the wire. */
+/** Converts a type from the wire notation into JSON Schema. */
 import { type TypeSpec, typeSpecOf } from './type-spec.ts'
 
 type Schema = Readonly<Record<string, unknown>>
@@ -15,7 +15,7 @@ const JSON_TYPES: ReadonlyMap<string, string> = new Map([
   ['None', 'null'],
 ])
 
-/** An unknown type word admits every value, as it does in a call. */
+/** An unknown type name accepts every value, as it does in a call. */
 export function schemaOfType({ args, display, origin }: TypeSpec): Schema {
   const inner = args.map((word) => schemaOfType(typeSpecOf(word)))
   if (origin === 'Union') return { anyOf: inner }

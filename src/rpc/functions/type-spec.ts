@@ -1,10 +1,10 @@
 /**
- * Types of parameters and results, in the vocabulary that all nodes of a mixed cluster read: `int`,
- * `list[str]`, `float | None`.
+ * The types of parameters and results, in the notation that all nodes of a mixed cluster
+ * understand: `int`, `list[str]`, `float | None`.
  */
 import { isObject, isStandardSchema, jsonSchemaOf, type StandardSchema } from '../../base/index.ts'
 
-/** A type word, a JSON Schema (which a TypeBox type is), or a Standard Schema. */
+/** A type name, a JSON Schema (including TypeBox types), or a Standard Schema. */
 export type TypeInit = string | JsonSchema | StandardSchema
 
 export interface JsonSchema {
@@ -16,7 +16,7 @@ export interface JsonSchema {
   readonly default?: unknown
 }
 
-/** Wire form of a type. */
+/** The wire format of a type. */
 export interface TypeSpec {
   readonly display: string
   readonly args: readonly string[]
@@ -34,7 +34,7 @@ export const ANY: TypeSpec = {
   qualname: 'Any',
 }
 
-/** Type words of TypeScript and JSON Schema, with their names on the wire. */
+/** Maps the type names of TypeScript and JSON Schema to their wire names. */
 const WORDS: ReadonlyMap<string, string> = new Map([
   ['string', 'str'],
   ['integer', 'int'],
@@ -62,8 +62,8 @@ export function typeSpecOf(init: TypeInit | undefined): TypeSpec {
   if (isStandardSchema(init)) return typeSpecOf(jsonSchemaOf(init))
   if (typeof init !== 'string') return fromDisplay(displayOf(init))
   const display = onTheWire(init)
-  // A type that needs no translation keeps its text, spaces included, so that its function keeps
-  // its digest.
+  // A type that needs no translation keeps its exact text, including spaces, so that its function's
+  // digest does not change.
   return fromDisplay(withoutSpaces(display) === withoutSpaces(init) ? init : display)
 }
 
@@ -72,8 +72,8 @@ function withoutSpaces(text: string): string {
 }
 
 /**
- * Translates a type in TypeScript's notation to that of the wire: `string[] | null` is `list[str] |
- * None`.
+ * Translates a type from TypeScript notation to the wire notation. For example, `string[] | null`
+ * becomes `list[str] | None`.
  */
 function onTheWire(type: string): string {
   const members = topLevelParts(type, '|')
@@ -87,7 +87,7 @@ function onTheWire(type: string): string {
   return `${GENERICS.get(name) ?? name}[${topLevelParts(inner, ',').map(onTheWire).join(', ')}]`
 }
 
-/** The parts between separators that stand outside brackets. */
+/** Splits a text at the separators that are outside any brackets. */
 function topLevelParts(text: string, separator: string): string[] {
   const parts: string[] = []
   let from = 0
@@ -144,7 +144,10 @@ function fromDisplay(display: string): TypeSpec {
   return { display, args: [], is_optional: false, module: 'builtins', qualname: display }
 }
 
-/** Whether a value fits the outermost shape of a type; unknown type words fit everything. */
+/**
+ * Returns whether a value matches the outermost shape of a type. An unknown type name matches every
+ * value.
+ */
 export function accepts(type: TypeSpec, value: unknown): boolean {
   if (type === ANY) return true
   const words = type.origin === 'Union' ? type.args : [type.origin ?? type.display]

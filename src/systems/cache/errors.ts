@@ -1,13 +1,13 @@
-/** What goes wrong at a cache, as its caller can tell it apart. */
+/** The cache errors that a caller can distinguish. */
 import { MpregError } from '../../wire/index.ts'
 
-/** A key, value or option that no cache can have. */
+/** A key, value or option is invalid. */
 export class CacheInputError extends MpregError {
   override readonly name = 'CacheInputError'
   readonly code = 'invalid_cache_input'
 }
 
-/** The value has more bytes than the whole cache may have. Nothing was removed for it. */
+/** The value is larger than the whole cache. No entry was evicted for it. */
 export class CacheValueTooLargeError extends MpregError {
   override readonly name = 'CacheValueTooLargeError'
   readonly code = 'cache_value_too_large'
@@ -19,13 +19,16 @@ export class CacheValueTooLargeError extends MpregError {
   }
 }
 
-/** A strong operation did not reach the node that decides about its key. */
+/**
+ * A strongly consistent operation could not reach the key's home node, which decides on all such
+ * operations for that key.
+ */
 export class CacheHomeError extends MpregError {
   override readonly name = 'CacheHomeError'
   readonly code = 'cache_home_unavailable'
 }
 
-/** A load that failed on another node, with the name and the message it had there. */
+/** A load failed on another node. This error has the name and the message of the original error. */
 export class CacheLoadError extends MpregError {
   override readonly name: string
   readonly code = 'cache_load_failed'
@@ -38,13 +41,15 @@ export class CacheLoadError extends MpregError {
   }
 }
 
-/** Nobody had loaded the value when its caller's time was over. The load may go on. */
+/**
+ * The value had not been loaded when the caller's timeout elapsed. The load may still be running.
+ */
 export class CacheTimeoutError extends MpregError {
   override readonly name = 'CacheTimeoutError'
   readonly code = 'cache_timeout'
 }
 
-/** More loads are under way on this node than it can have. */
+/** This node has reached its limit of concurrent loads. */
 export class CacheBusyError extends MpregError {
   override readonly name = 'CacheBusyError'
   readonly code = 'cache_busy'

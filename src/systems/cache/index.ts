@@ -1,4 +1,7 @@
-/** cache: values kept beside the code that uses them, and shared by nodes. Start at levels.ts. */
+/**
+ * The cache system keeps values close to the code that uses them, and shares them between nodes.
+ * Start reading at levels.ts.
+ */
 export {
   CacheBusyError,
   CacheHomeError,

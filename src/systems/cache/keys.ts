@@ -1,6 +1,6 @@
 /**
- * Keys of the cache. Namespace, identifier and version say which entry is meant; tags are an
- * attribute, by which entries are removed together.
+ * Cache keys. The namespace, identifier and version identify an entry. Tags are not part of its
+ * identity; they let entries be removed as a group.
  */
 import { createHash } from 'node:crypto'
 import { printable } from '../../base/index.ts'
@@ -12,18 +12,21 @@ import {
 } from '../../wire/index.ts'
 import { CacheInputError } from './errors.ts'
 
-/** `'quotes:eurusd'`, with a version `'quotes:eurusd:v2'`, or its parts. */
+/**
+ * A cache key, given as a string such as `'quotes:eurusd'` (or `'quotes:eurusd:v2'` with a
+ * version), or as an object with its parts.
+ */
 export type CacheKeyInit = string | CacheKeyMembers
 
 interface CacheKeyMembers {
   readonly namespace: string
   readonly identifier: string
-  /** Default: `v1.0.0`. */
+  /** The version of the entry. Defaults to `v1.0.0`. */
   readonly version?: string | undefined
   readonly tags?: readonly string[] | undefined
 }
 
-/** How logs and patterns name an entry. */
+/** Returns the text of a key, which is how logs and patterns refer to an entry. */
 export function keyText(key: Omit<CacheKey, 'tags'>): string {
   if (key === latestKey) return latestText
   latestKey = key
@@ -32,13 +35,16 @@ export function keyText(key: Omit<CacheKey, 'tags'>): string {
 }
 
 /**
- * Every part that a change passes through asks for the text of its key, and files something under
- * it: one text has one hash.
+ * The most recent key and its text. Every component that handles a change asks for the key's text
+ * and uses it for a lookup, and reusing one string means that its hash is computed only once.
  */
 let latestKey: Omit<CacheKey, 'tags'> | undefined
 let latestText = ''
 
-/** @throws CacheInputError */
+/**
+ * Validates a key and fills in its defaults.
+ * @throws {CacheInputError} If a part of the key is missing or invalid.
+ */
 export function cacheKeyOf(init: CacheKeyInit | undefined): CacheKey {
   const given: Partial<CacheKeyMembers> =
     typeof init === 'string' ? cacheKeyParts(init) : (init ?? {})
@@ -52,7 +58,7 @@ export function cacheKeyOf(init: CacheKeyInit | undefined): CacheKey {
   return new NewKey(namespace, identifier, version, tags)
 }
 
-/** A class for the same reason as copies (copy.ts): each write makes one. */
+/** This is a class for the same reason as `NewCopy` in copy.ts: every write allocates one. */
 class NewKey implements CacheKey {
   readonly namespace: string
   readonly identifier: string
@@ -86,8 +92,8 @@ function shown(value: unknown): string {
 const SHOWN_MAX = 100
 
 /**
- * The key of what is computed from `data`: the same in every language.
- * @throws EncodingError for what JSON can not carry
+ * Derives a key for a value that is computed from `data`. The key is the same in every language.
+ * @throws {EncodingError} If `data` cannot be represented as JSON.
  */
 export function keyFromData(namespace: string, data: unknown): CacheKey {
   return cacheKeyOf({
@@ -97,7 +103,7 @@ export function keyFromData(namespace: string, data: unknown): CacheKey {
 }
 const IDENTIFIER_DIGITS = 32
 
-/** Of a value as text. */
+/** Returns the hash of a value's JSON text. */
 export function valueHash(text: string): string {
   return sha256(text).slice(0, HASH_DIGITS)
 }

@@ -1,4 +1,4 @@
-/** The cache of a node, for programs in its process. */
+/** The API of a node's cache, for applications that run in the node's process. */
 import { type Cancel, type OptionRules, optionProblem, optionRules } from '../../base/index.ts'
 import {
   type CacheLevel,
@@ -19,38 +19,47 @@ import type { Fetching, FetchOptions } from './loading/fetch.ts'
 
 export interface CacheCallOptions {
   /**
-   * `eventual` (default): this node first, then others. `weak`: this node only. `strong`: the node
-   * that decides about the key; it answers with the latest value or none.
+   * The consistency level. `eventual` (the default) uses this node first and then others. `weak`
+   * uses only this node. `strong` uses the node that owns the key, which returns either the latest
+   * value or none.
    */
   readonly consistency?: ConsistencyLevel | undefined
-  /** Longest wait for other nodes, ms. Default: 5000. */
+  /** How long to wait for other nodes, in milliseconds. Defaults to 5000. */
   readonly timeoutMs?: number | undefined
-  /** Default: all. */
+  /** The cache levels to use. Defaults to all levels. */
   readonly levels?: readonly CacheLevel[] | undefined
-  /** Nodes that get a copy of what is written. Default: 2. */
+  /** The number of other nodes that receive a copy of a written value. Defaults to 2. */
   readonly replicas?: number | undefined
-  /** False: ask other nodes first. */
+  /**
+   * Whether to look on this node first, which is the default. Set it to false to ask other nodes
+   * first.
+   */
   readonly prefersLocal?: boolean | undefined
-  /** How old a copy from another node may be. Default: 300. */
+  /**
+   * How long a copy written by another node may be used after it arrived on this node. Defaults to
+   * 300.
+   */
   readonly maxStalenessSeconds?: number | undefined
 }
 
 export interface CachePutOptions extends CacheCallOptions {
-  /** Default: it does not expire. */
+  /** The time to live. By default the entry does not expire. */
   readonly ttlSeconds?: number | undefined
-  /** What it took to compute the value: what costs more stays longer. */
+  /** How long it took to compute the value. More expensive values stay in the cache longer. */
   readonly costMs?: number | undefined
-  /** Entries it was computed from: it is removed with them. */
+  /**
+   * The entries that the value was computed from. The value is removed when any of them is removed.
+   */
   readonly dependsOn?: readonly CacheKeyInit[] | undefined
   readonly replication?: ReplicationPolicy | undefined
-  /** Where copies should be. */
+  /** The regions in which copies should preferably be placed. */
   readonly regions?: readonly string[] | undefined
 }
 
 export interface CacheEntryView {
   readonly value: unknown
   readonly level: CacheLevel
-  /** Unix seconds. */
+  /** When the entry was written, in Unix seconds. */
   readonly writtenAt: number
   readonly writer: string
   readonly ttlSeconds: number | null
@@ -59,37 +68,48 @@ export interface CacheEntryView {
 
 export interface NodeCache {
   /**
-   * Undefined: there is none.
-   * @throws CacheInputError
+   * Returns the value of a key, or undefined if there is none. Rejects with `CacheInputError` if
+   * the key or an option is invalid.
    */
   get(key: CacheKeyInit, options?: CacheCallOptions): Promise<unknown>
-  /** The same with what is known of it. */
+  /**
+   * Like {@link get}, but also returns information about the entry, such as its writer and its time
+   * to live.
+   */
   entry(key: CacheKeyInit, options?: CacheCallOptions): Promise<CacheEntryView | undefined>
-  /** @throws CacheInputError, CacheValueTooLargeError (by way of the promise) */
+  /**
+   * Stores a value. Rejects with `CacheInputError` if the key, the value or an option is invalid,
+   * and with `CacheValueTooLargeError` if the value is larger than the whole cache.
+   */
   put(key: CacheKeyInit, value: unknown, options?: CachePutOptions): Promise<void>
-  /** Whether there was a value. */
+  /** Deletes an entry. Resolves to whether it had a value. */
   delete(key: CacheKeyInit, options?: CacheCallOptions): Promise<boolean>
   /**
-   * Removes entries by `prefix*`, `*suffix`, the text of a key, a namespace, or `tag=NAME`.
-   * @returns how many were on this node
+   * Removes the entries that match a pattern: `prefix*`, `*suffix`, the text of a key, a namespace,
+   * or `tag=NAME`.
+   * @returns The number of entries removed from this node.
    */
   invalidate(pattern: string, options?: CacheCallOptions): Promise<number>
   /**
-   * Returns the value, and loads it if there is none: once, however many callers on however many
-   * nodes wait for it. A load that returns undefined says that there is none, which is remembered
-   * for a shorter time. What `load` throws, all who wait get.
-   * @throws CacheInputError, CacheTimeoutError, CacheBusyError (by way of the promise)
+   * Returns the value of a key, and loads it if the cache does not have it. The value is loaded
+   * once, however many callers on however many nodes are waiting for it. If `load` returns
+   * undefined, the cache remembers for a shorter time that there is no value. If `load` throws, all
+   * waiting callers receive the error.
+   *
+   * Also rejects with `CacheInputError` for an invalid key or option, with `CacheTimeoutError` if
+   * the timeout elapses, and with `CacheBusyError` if too many loads are in progress or the node
+   * stops.
    */
   fetch<T>(key: CacheKeyInit, load: () => T | Promise<T>, options?: FetchOptions): Promise<T>
   /**
-   * Publishes what programs and clients of this node do with the entries of a namespace, and which
-   * of them make room in its memory.
-   * @returns what ends it.
-   * @throws CacheInputError
+   * Publishes an event whenever the application or a client of this node changes entries of a
+   * namespace, and whenever one of them is evicted from this node's memory.
+   * @returns A function that stops publishing the events.
+   * @throws {CacheInputError} If the namespace or an option is invalid.
    */
   notify(namespace: string, notification: CacheNotification): Cancel
   /**
-   * The same as {@link fetch}, for callers that pass the value on: its JSON text.
+   * Like {@link fetch}, but returns the JSON text, for callers that only pass the value on.
    * @internal
    */
   fetchText(
@@ -118,7 +138,7 @@ export function createNodeCache(
 
   return {
     entry,
-    // A null is the trace of a load that found nothing.
+    // A stored null records that a load found nothing, so it is returned as undefined.
     get: async (key, options) => (await entry(key, options))?.value ?? undefined,
     async put(key, value, options) {
       const cacheOptions = cacheOptionsOf(options)
@@ -136,7 +156,11 @@ export function createNodeCache(
   }
 }
 
-/** @throws CacheInputError, EncodingError */
+/**
+ * Encodes a value for storing.
+ * @throws {CacheInputError} If the value encodes as null.
+ * @throws {EncodingError} If the value cannot be represented as JSON.
+ */
 function valueText(key: CacheKeyInit, value: unknown): RawJson {
   const text = encodeJson(value)
   if (text !== 'null') return new RawJson(text)
@@ -160,7 +184,10 @@ const OPTIONS: OptionRules<CachePutOptions> = {
   regions: texts,
 }
 
-/** @throws CacheInputError */
+/**
+ * Validates the options of a call and applies their defaults.
+ * @throws {CacheInputError} If an option is invalid.
+ */
 function cacheOptionsOf(options: CachePutOptions | undefined): CacheOptions {
   if (options === undefined) return ORDINARY
   const problem = optionProblem('the cache', options, OPTIONS)

@@ -1,29 +1,34 @@
-/** What other nodes hold, as the levels of this one use it. */
+/** The interface through which this node's cache levels use the copies on other nodes. */
 import type { CacheKey, CacheOptions } from '../../wire/index.ts'
 import type { Copy } from './copies/copy.ts'
 
 export interface OtherCopies {
-  /** The newest copy that nodes of the levels asked for have, within the time of the options. */
+  /**
+   * Returns the newest copy that the nodes of the requested levels provide within the timeout in
+   * `options`.
+   */
   find(key: CacheKey, options: CacheOptions): Promise<FoundElsewhere | undefined>
   /**
-   * Sends what was written here: the value to as many nodes as the options ask for, to all others
-   * that what they have is old.
+   * Announces a write made on this node. As many nodes as `options` requests receive the value, and
+   * all others are told that their copy is out of date.
    */
   changed(copy: Copy, options: CacheOptions): void
-  /** No other node can be told of changes now. */
+  /** Whether there is currently no other node to notify of changes. */
   readonly isAlone: boolean
   /**
-   * The same as {@link changed} for a value that replaces one of this node, while it is alone.
-   * @param key its whole text.
-   * @param from when it may be written, Unix seconds.
-   * @returns when it is written; undefined: use {@link changed}, and nothing happened
+   * A fast path of {@link changed}, for replacing a value that this node wrote while it has no
+   * peers.
+   * @param key The full text of the key.
+   * @param from The earliest acceptable timestamp, in Unix seconds.
+   * @returns The timestamp of the write. If it is undefined, nothing has changed and the caller
+   *   must use {@link changed}.
    */
   changedAgain(key: string, writer: string, from: number): number | undefined
-  /** Entries that match and were written before `at` (Unix seconds) are out of date everywhere. */
+  /** Announces that all matching entries written before `at` (in Unix seconds) are out of date. */
   invalidated(pattern: string, at: number, options: CacheOptions): void
   /**
-   * When an entry last changed, as far as this node heard: what is written after it has to be
-   * later. Unix seconds
+   * Returns when an entry last changed as far as this node knows, in Unix seconds. The next write
+   * must have a later timestamp.
    */
   changedAt(key: CacheKey): number | undefined
 }
@@ -32,6 +37,6 @@ export interface FoundElsewhere {
   readonly copy: Copy
   readonly level: 'L3' | 'L4'
   readonly hops: number
-  /** The node that sent it. Undefined: a copy of it is not to be kept. */
+  /** The node that sent the copy, or undefined if the copy must not be stored on this node. */
   readonly from: string | undefined
 }

@@ -1,4 +1,4 @@
-/** The cache as a system of a node. */
+/** Defines the cache as one of a node's systems. */
 import type { SystemDefinition } from '../contract/index.ts'
 import { CACHE_COLUMNS } from './monitoring/columns.ts'
 import { cacheDoctor } from './monitoring/doctor.ts'

@@ -1,6 +1,6 @@
 /**
- * Calls that a followed request makes for its caller, beside its commands: with the caller's
- * rights, and they end with the request.
+ * Makes the calls that a followed request needs in addition to its commands. They run with the
+ * caller's permissions, and end when the request ends.
  */
 import { LinkedList } from '../../base/index.ts'
 import { type Caller, type Executor, resultIn } from '../../rpc/index.ts'
@@ -8,11 +8,11 @@ import { RawJson, sliceAt } from '../../wire/index.ts'
 
 export interface Asking {
   /**
-   * @returns the result as text.
-   * @throws RpcError
+   * Calls a function. Rejects with `RpcError` if the call fails.
+   * @returns The result as JSON text.
    */
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<RawJson>
-  /** Aborts what is unanswered. Further questions may follow. */
+  /** Aborts all calls in progress. New calls can still be made afterwards. */
   abandon(): void
 }
 

@@ -1,12 +1,12 @@
-/** What an awaited message or value must have. */
+/** The conditions that an awaited message or value must meet. */
 import { canonicalJson, parseJson } from '../../wire/index.ts'
 
 const SHOWN_MAX = 60
 
 /**
- * The first condition that a value does not meet, for people: `order.id 16`; undefined: it meets
- * all.
- * @param where paths into the value, with what must be there
+ * Describes the first condition that a value fails, by its path and the value found there, as in
+ * `order.id 16`. Returns undefined if the value meets all conditions.
+ * @param where The expected values, keyed by their paths in the value.
  */
 export function shortcoming(
   valueText: string,
@@ -33,7 +33,10 @@ function at(value: unknown, path: readonly string[]): unknown {
   return found
 }
 
-/** `, with order.id 17`; nothing without conditions. */
+/**
+ * Describes the conditions as a suffix such as ` with order.id 17`. Returns an empty string if
+ * there are none.
+ */
 export function conditionsText(where: Readonly<Record<string, unknown>>): string {
   const list = Object.entries(where).map(([path, wanted]) => `${path} ${canonicalJson(wanted)}`)
   return list.length === 0 ? '' : ` with ${list.join(', ')}`

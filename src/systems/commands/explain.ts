@@ -1,18 +1,18 @@
-/** What a running request waits for. */
+/** Explains what a running request is waiting for. */
 import { type Evidence, type Explanation, nearestName } from '../../telemetry/index.ts'
 import type { RpcRequest } from '../../wire/index.ts'
 import type { FollowedRequest } from './followed-request.ts'
 
 export interface RequestExplainerDeps {
   followed(): Iterable<FollowedRequest>
-  /** All that run, followed or not. */
+  /** Returns all running requests, whether or not they are followed. */
   running(): readonly RpcRequest[]
 }
 
-/** Ids listed when an unknown one was asked for. */
+/** The maximum number of ids that are listed when the requested id is unknown. */
 const NAMED_MAX = 10
 
-/** @param name the id that the request was given, or the one of its frame */
+/** @param name The `id` that the caller gave the request, or the id of its frame. */
 export function explainRequest(
   { followed, running }: RequestExplainerDeps,
   name: string,

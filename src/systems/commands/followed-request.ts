@@ -1,4 +1,7 @@
-/** One followed request: what it waits for, where its partial results go, and how far it is. */
+/**
+ * Tracks one followed request: what it is waiting for, where its partial results go, and its
+ * progress.
+ */
 import type { Env } from '../../base/index.ts'
 import {
   type Executor,
@@ -19,21 +22,24 @@ import {
 import type { RequestTopics } from './request-topics.ts'
 
 export interface RequestState {
-  /** Those of the commands that are not finished. */
+  /** The functions of the commands that have not finished. */
   readonly functions: readonly string[]
   readonly unmet: readonly UnmetWait[]
   readonly percent: number | null
   readonly step: string | null
-  /** Unix seconds. */
+  /** When the request started, in Unix seconds. */
   readonly since: number
 }
 
-/** The caller. */
+/** The caller that follows a request and receives its partial and final results. */
 export interface Follower {
   readonly source: RequestSource
-  /** Longest partial result, characters. */
+  /** The maximum length of a partial result, in characters. */
   readonly charactersMax: number
-  /** @param parts JSON texts */
+  /**
+   * Receives partial results and progress.
+   * @param parts The partial results, as JSON texts.
+   */
   reported(parts: readonly string[], progress: Progress | undefined): void
   answered(text: string): void
 }
@@ -42,9 +48,12 @@ export interface FollowDeps {
   readonly env: Env
   readonly requests: Pick<Executor, 'follow'>
   readonly waits: ReadonlyMap<string, Wait>
-  /** Undefined: the progress of the request is not published. */
+  /** Publishes the request's progress. It is undefined if the progress is not published. */
   readonly topics: RequestTopics | undefined
-  /** @param unmet things that had not come */
+  /**
+   * Called when the request ends.
+   * @param unmet The number of waits that were still unsatisfied.
+   */
   onEnd(unmet: number): void
 }
 
@@ -55,18 +64,18 @@ export class FollowedRequest {
   readonly #asked: FollowRequest
   readonly #follower: Follower
   readonly #topics: RequestTopics | undefined
-  /** Unix seconds. */
+  /** When the request started, in Unix seconds. */
   readonly #since: number
-  /** What its commands wait for, by name. */
+  /** The waits that are not yet satisfied, by name. */
   readonly #unmet: Map<string, Wait>
-  /** Functions of the commands that are not finished, by name of the command. */
+  /** The function of each unfinished command, by command name. */
   readonly #unfinished: Map<string, string>
-  /** How many commands it has. */
+  /** The total number of commands in the request. */
   readonly #commands: number
   #progress: Progress = { percent: null, step: null }
   readonly cancel: (reason: string) => void
 
-  /** Begins the request. It may end before this returns. */
+  /** Starts the request, which may finish before the constructor returns. */
   constructor(deps: FollowDeps, asked: FollowRequest, follower: Follower) {
     const { clock, timers } = deps.env
     const { partsAhead, request, timeoutMs } = asked
@@ -102,7 +111,7 @@ export class FollowedRequest {
       this.flow.progress({ percent: null, step: `waits for ${first.what}` })
   }
 
-  /** How many things its commands wait for now. */
+  /** The number of waits that are not yet satisfied. */
   get waits(): number {
     return this.#unmet.size
   }

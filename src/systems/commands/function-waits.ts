@@ -1,6 +1,6 @@
 /**
- * Waits for a message of a queue and for a value in the cache: functions of the fabric answer when
- * there is one, wherever it is.
+ * Waits for a queue message or a cache value. Both call a fabric function that replies once the
+ * message or value exists, on whichever node that is.
  */
 import type { Timers } from '../../base/index.ts'
 import type { Wait } from '../../rpc/index.ts'
@@ -8,14 +8,17 @@ import { parseJson, RawJson, scanArray, sliceAt, type WaitRequest } from '../../
 import type { Asking } from './asking.ts'
 import { conditionsText, shortcoming } from './conditions.ts'
 
-/** A function may answer at once that there is nothing, as on a node that stops. */
+/**
+ * The pause between polls. It prevents a busy loop when the function replies at once with nothing,
+ * as it does on a node that is stopping.
+ */
 const PAUSE_MS = 100
-/** How long a function waits for each answer. */
+/** The duration of each long poll. */
 const SECONDS = 20
 
 /**
- * The message belongs to the request: it is acknowledged when that succeeds, and given back when
- * not.
+ * Waits for a message from a queue. The request owns the message: it is acknowledged if the request
+ * succeeds, and returned to the queue otherwise.
  */
 export function waitForQueue(
   asking: Asking,
@@ -60,7 +63,7 @@ export function waitForQueue(
       const answer = isUsed
         ? asking.ask('queue_ack', taken)
         : asking.ask('queue_nack', { ...taken, delay_seconds: 0 })
-      // Else it comes back by itself, after its visibility timeout.
+      // If this call fails, the message is redelivered after its visibility timeout.
       return answer.catch(() => {})
     },
   }
@@ -100,7 +103,7 @@ export function waitForCache(
   }
 }
 
-/** Null: there was no value. */
+/** Returns the write time in a `cache_wait` reply, or null if there was no value. */
 function writtenAt({ text }: RawJson): RawJson | null {
   const at = sliceAt(text, ['written_at']) ?? 'null'
   return at === 'null' ? null : new RawJson(at)

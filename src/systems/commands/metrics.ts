@@ -1,4 +1,4 @@
-/** Requests that wait for something, or report before they end. */
+/** Statistics about requests that wait for something or report partial results. */
 import { counter, gauge, type MetricSection, metricTable } from '../../telemetry/index.ts'
 import type { RunningCommands } from './running-commands.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Followed calls of the program that runs the node: the same way as a client's, only without a
+ * Followed calls for the application that runs the node. They work like a client's, but without a
  * connection.
  */
 import {
@@ -23,14 +23,17 @@ import type { FollowedRequest, Follower } from './followed-request.ts'
 
 export interface FollowedCallOptions {
   readonly kwargs?: Readonly<Record<string, unknown>> | undefined
-  /** Resources the function must offer. */
+  /** The resources that the function must offer. */
   readonly locs?: readonly string[] | undefined
   readonly functionId?: string | undefined
   readonly versionConstraint?: string | undefined
   readonly targetCluster?: string | undefined
-  /** What the function waits for before it runs; arguments refer to it by the names given here. */
+  /**
+   * What the function waits for before it runs. Arguments refer to the awaited values by the names
+   * given here.
+   */
   readonly waitFor?: WaitFor | undefined
-  /** Under which others can wait for the result. */
+  /** An id under which other requests can wait for this call's result. */
   readonly id?: string | undefined
   readonly timeoutMs?: number | undefined
   readonly onProgress?: ((progress: Progress) => void) | undefined
@@ -38,14 +41,14 @@ export interface FollowedCallOptions {
 
 export interface NodeCommands {
   /**
-   * Calls a function, wherever in the fabric it is, and reads its partial results as they come.
-   * Ending the loop early ends the function.
+   * Calls a function anywhere in the fabric, and streams its partial results as they arrive.
+   * Leaving the loop early cancels the function.
    */
   stream<Part = unknown, Result = unknown>(
     fun: string,
     ...args: readonly unknown[]
   ): ResultStream<Part, Result>
-  /** The same, asking for more than a name. */
+  /** Like {@link stream}, but with options. */
   streamWith<Part = unknown, Result = unknown>(
     options: FollowedCallOptions,
     fun: string,

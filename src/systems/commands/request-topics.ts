@@ -1,6 +1,6 @@
 /**
- * Topics on which a request with an `id` reports: how far it is, its partial results, its result or
- * its failure. The names and members are those that all implementations have for them.
+ * Publishes the progress, the partial results, and the result or failure of a request that has an
+ * `id`. The topic names and payload fields are the same in all implementations.
  */
 
 import { encodeMessage, float, RawJson } from '../../wire/index.ts'
@@ -22,7 +22,7 @@ type Stage =
 
 export interface RequestEvent {
   readonly stage: Stage
-  /** 0 to 100. */
+  /** The progress, from 0 to 100. */
   readonly progress_percentage: number
   readonly current_step: string | null
   readonly error_message: string | null
@@ -34,7 +34,7 @@ interface Happened {
   readonly level?: number
   readonly percent: number
   readonly step?: string | null
-  /** JSON text. */
+  /** The result, as JSON text. */
   readonly result?: string
   readonly error?: string
 }
@@ -75,8 +75,8 @@ export class RequestTopics {
   }
 
   /**
-   * A partial or the final result of a command.
-   * @param text JSON
+   * Publishes a partial result or the final result of a command.
+   * @param text The result, as JSON text.
    */
   result(command: string, text: string, type: 'partial' | 'final'): void {
     this.#send(`command.${wordOf(command)}.result`, {
@@ -91,7 +91,7 @@ export class RequestTopics {
     })
   }
 
-  /** Something came that a command waited for. */
+  /** Publishes that something a command was waiting for has arrived. */
   resolved(name: string, command: string, level: number, text: string): void {
     this.#send(`dependency.${wordOf(name)}.resolved`, {
       request_id: this.#id,
@@ -119,7 +119,7 @@ export class RequestTopics {
   }
 }
 
-/** A name as one word of a topic. */
+/** Converts a name into a single topic segment. */
 function wordOf(name: string): string {
   return name.replace(/[.*#\s]/g, '_')
 }

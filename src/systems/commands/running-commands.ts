@@ -1,4 +1,4 @@
-/** Follows requests of clients and of the node's own program. */
+/** Runs the followed requests of clients and of the node's own application. */
 import type { LogScope } from '../../base/index.ts'
 import type { Wait } from '../../rpc/index.ts'
 import {
@@ -24,16 +24,16 @@ import { waitForRequest, waitForTopic } from './topic-waits.ts'
 export class RunningCommands implements System<NodeCommands> {
   readonly #host: SystemHost
   readonly #log: LogScope
-  /** Undefined before the start. */
+  /** The fabric, or undefined before the node has started. */
   #fabric: FabricHost | undefined
-  /** By connection and the id of the frame. */
+  /** The followed requests, keyed by connection and frame id. */
   readonly #followed = new Map<string, FollowedRequest>()
-  /** How many things the commands of all followed requests wait for. */
+  /** The total number of waits of all followed requests. */
   #waiting = 0
   readonly #counts = {
-    /** Requests that ended while they still waited. */
+    /** The number of requests that ended while they were still waiting. */
     unmet: 0,
-    /** Partial results that were sent to clients. */
+    /** The number of partial results sent to clients. */
     parts: 0,
   }
 
@@ -72,13 +72,16 @@ export class RunningCommands implements System<NodeCommands> {
   snapshot() {
     return {
       followed: this.#followed.size,
-      /** Things that their commands wait for. */
+      /** The number of waits that are not yet satisfied. */
       waits: [...this.#followed.values()].reduce((sum, one) => sum + one.waits, 0),
       ...this.#counts,
     }
   }
 
-  /** @throws Error before the start */
+  /**
+   * Returns the fabric.
+   * @throws {Error} If the node has not started.
+   */
   #joined(): FabricHost {
     if (this.#fabric === undefined)
       throw new Error('the node has not started: it follows no calls yet')
@@ -115,7 +118,8 @@ export class RunningCommands implements System<NodeCommands> {
     const { env, visibility } = this.#host
     const { id, request } = asked
     const { caller } = follower.source
-    // Others take what is published there for the result of the request.
+    // The caller needs permission to publish on the progress topic, because other requests trust
+    // its messages as this request's result.
     if (id !== null) visibility.rights?.demandPublish(caller, progressTopic(id))
     const key = keyOf(caller.connectionId, request.u)
     const waits = new Map(
@@ -144,7 +148,10 @@ export class RunningCommands implements System<NodeCommands> {
     return followed
   }
 
-  /** @throws RpcError 403 for what the caller may not read */
+  /**
+   * Creates the wait that a command asked for.
+   * @throws {RpcError} With code 403, if the caller may not subscribe to the topic.
+   */
   #waitFor(asked: WaitRequest, requestId: string, { source }: Follower): Wait {
     const { env, exchange, visibility } = this.#host
     const { caller } = source
@@ -160,7 +167,7 @@ export class RunningCommands implements System<NodeCommands> {
       : waitForCache(asking, asked)
   }
 
-  /** The wait, which notes in the log how it ends. */
+  /** Wraps a wait so that its start and its completion appear in the debug log. */
   #logged(wait: Wait, requestId: string): Wait {
     const log = this.#log
     const { clock } = this.#host.env
@@ -180,7 +187,10 @@ export class RunningCommands implements System<NodeCommands> {
   }
 }
 
-/** Each may be a subscription, which other nodes learn of. */
+/**
+ * The number of waits is limited because each may be a subscription, which is announced to other
+ * nodes.
+ */
 const WAITS_MAX = 10_000
 const CHARACTER_BYTES_MAX = 3
 const ENVELOPE_CHARACTERS = 4096

@@ -1,4 +1,4 @@
-/** Commands that wait, and requests that are followed while they run, as a system of a node. */
+/** Defines the system for commands that wait and for requests that are followed while they run. */
 import type { SystemDefinition } from '../contract/index.ts'
 import { type CommandsSnapshot, commandsMetrics } from './metrics.ts'
 import type { NodeCommands } from './node-commands.ts'

@@ -1,4 +1,7 @@
-/** Waits for messages: of a topic, and of the topics on which another request reports. */
+/**
+ * Waits for a message on a topic, or for the result that another request publishes on its progress
+ * topic.
+ */
 import type { Env } from '../../base/index.ts'
 import type { Exchange, Subscriber } from '../../pubsub/index.ts'
 import type { Wait } from '../../rpc/index.ts'
@@ -12,9 +15,12 @@ export interface TopicWaitDeps {
   readonly exchange: Exchange
 }
 
-/** Others can wait for the result of a request so long after it has ended. */
+/** For this long after a request has ended, other requests can still wait for its result. */
 const RESULT_SECONDS = 300
-/** Of this node itself, and too many to guess among. */
+/**
+ * The prefix of the node's internal topics. They are never suggested as the intended topic, because
+ * there are too many of them.
+ */
 const OWN_TOPICS = 'mpreg.'
 const TOPICS_SEEN_MAX = 1_000
 
@@ -28,7 +34,10 @@ export function waitForTopic(
   let last = ''
   let end = (): void => {}
 
-  /** Messages came on other topics: perhaps one of them was meant. */
+  /**
+   * Suggests a similarly named topic on which a message did arrive, in case the caller meant that
+   * one.
+   */
   function elsewhere(): string {
     const topics = new Set<string>()
     for (const { arrivedMs, message } of deps.exchange.backlog.from(0)) {
@@ -94,8 +103,9 @@ export function waitForRequest(deps: TopicWaitDeps, { command, subject: id }: Wa
 }
 
 /**
- * @throws Error for a pattern that can not be subscribed to.
- * @returns what ends it
+ * Subscribes to a topic pattern.
+ * @returns A function that unsubscribes.
+ * @throws {Error} If the pattern cannot be subscribed to.
  */
 function listen(
   { env: { clock, random }, exchange }: TopicWaitDeps,

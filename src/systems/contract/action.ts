@@ -1,7 +1,8 @@
 /**
- * An action: what an operator can do to something that a system has. Path, command, button, record
- * and documentation follow from its declaration in {@link SystemDefinition.actions}. It runs on the
- * node that has the thing, whichever node was asked.
+ * An action is something that an operator can do to a resource of a system. Its HTTP path, CLI
+ * command, dashboard button, audit record and documentation are all derived from its declaration in
+ * {@link SystemDefinition.actions}. It runs on the node that has the resource, whichever node
+ * received the request.
  */
 import type { Static, TObject, TSchema } from 'typebox'
 import type { Catalog } from '../../fabric/index.ts'
@@ -14,8 +15,8 @@ import {
 } from '../../wire/index.ts'
 
 /**
- * An action throws it where others would be harmed: an administrator can do it all the same, with
- * force.
+ * An action throws this if other parts of the fabric depend on its target and would be harmed. An
+ * administrator can still force the action.
  */
 export class NeededError extends MpregError {
   override readonly name = 'NeededError'
@@ -25,47 +26,71 @@ export class NeededError extends MpregError {
 export type ActionMembers = Readonly<Record<string, TSchema>>
 
 /**
- * @template Api of the system: what its `create` returns as `api`
- * @template Members of the input, by name
+ * The declaration of an action.
+ * @template Api The system's API, which its `create` returns as `api`.
+ * @template Members The schemas of the input's members, by name.
  */
 export interface ActionDefinition<Api = unknown, Members extends ActionMembers = ActionMembers> {
-  /** What it is done to: `queue`. */
+  /** The kind of resource that the action applies to, such as `queue`. */
   readonly subject: string
-  /** One word, or several with hyphens; part of the path and of the command. */
+  /**
+   * The name of the action: one word, or several joined by hyphens. It is part of the HTTP path and
+   * the CLI command.
+   */
   readonly name: string
-  /** For a button: `Send back`. */
+  /** The label of the action's button, such as `Send back`. */
   readonly title: string
-  /** One sentence. */
+  /** A one-sentence description of the action. */
   readonly description: string
-  /** Completes "NAME was": `paused`. */
+  /** The past participle that completes the sentence "NAME was …", such as `paused`. */
   readonly done: string
   readonly permission: ActionPermission
-  /** What it takes, each with a description. Default: nothing. */
+  /**
+   * The schemas of the action's input members, each with a description. By default the action takes
+   * no input.
+   */
   readonly input?: Members
-  /** Refused without a reason: others have to know it. */
+  /**
+   * Whether the action is refused unless a reason is given, because other operators need to know
+   * why it was done.
+   */
   readonly needsReason?: boolean
-  /** Something is gone for good: whoever asks has to repeat the name. */
+  /**
+   * Whether the operator must confirm the action by repeating the resource's name. Set this if the
+   * action destroys something permanently.
+   */
   readonly confirm?: boolean
-  /** See {@link OfferedAction}. Default: always. */
+  /**
+   * The condition under which the action is offered. See {@link OfferedAction}. By default it is
+   * always offered.
+   */
   readonly offeredWhen?: NonNullable<OfferedAction['offered_when']>
-  /** The action that takes it back, with the same subject and without input. */
+  /**
+   * The name of the action that undoes this one. It must have the same subject and take no input.
+   */
   readonly undoneBy?: string
-  /** Does the same, followed by the name. Default: `mpreg act SUBJECT NAME`. */
+  /**
+   * The CLI command that performs the action when the resource's name is appended. Defaults to
+   * `mpreg act SUBJECT NAME`.
+   */
   readonly command?: string
-  /** Pages show it among further actions. */
+  /**
+   * Whether the action is rarely used, so that the dashboard lists it among the additional actions.
+   */
   readonly isRare?: boolean
   /**
-   * The node stops working for others: refused for one that they need, unless an admin forces it.
+   * Whether the action takes the node out of service. It is then refused for a node that others
+   * depend on, unless an administrator forces it.
    */
   readonly takesNodeOut?: boolean
   /**
-   * All nodes share what it changes: the node that is asked does it, and the name is the same in
-   * all clusters.
+   * Whether the action changes state that all nodes share. It then runs on the node that receives
+   * the request, and the resource's name is the same in all clusters.
    */
   readonly isShared?: boolean
   /**
-   * What it changes ends with the process. Default: if the node is killed meanwhile, it runs again
-   * after the restart.
+   * Whether the action's effect ends with the process. By default, an action that is interrupted
+   * because the node is killed runs again after the restart.
    */
   readonly endsWithProcess?: boolean
   /**
@@ -74,14 +99,17 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    */
   readonly isAwaited?: boolean
   /**
-   * What would be done, as one sentence with numbers: `95 messages go back to mails`.
-   * @throws Error with the reason why it can not be done, NeededError
+   * Describes what the action would do, in one sentence with numbers, such as `95 messages go back
+   * to mails`.
+   * @throws {Error} With the reason, if the action cannot be done.
+   * @throws {NeededError} If the action must be forced.
    */
   preview(api: Api, order: ActionOrder<Static<TObject<Members>>>): string | Promise<string>
   /**
-   * May be called a second time for one order, after a restart: what was done by then must not be
-   * done again.
-   * @throws Error with the reason why it was not done, NeededError
+   * Performs the action. After a restart it may be called again for the same order, and must then
+   * not repeat the work that was already done.
+   * @throws {Error} With the reason, if the action was not done.
+   * @throws {NeededError} If the action must be forced.
    */
   run(
     api: Api,
@@ -90,58 +118,86 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
 }
 
 export interface ActionOrder<Input = object> {
-  /** Of the thing, without its cluster. */
+  /** The name of the resource, without its cluster. */
   readonly name: string
-  /** As paths have it: the URL of a node, `CLUSTER/NAME` of other things. */
+  /**
+   * The resource as it appears in HTTP paths: the URL for a node, and `CLUSTER/NAME` for anything
+   * else.
+   */
   readonly target: string
   readonly input: Input
-  /** Of its record: the same on all nodes that carry it out, and if it is run again. */
+  /**
+   * The id of the action's audit record. It is the same on all nodes that perform the action, and
+   * when the action is run again.
+   */
   readonly id: string
-  /** When it was given, Unix seconds by the clock of the node that carries it out. */
+  /** When the order was given, in Unix seconds by the clock of the node that performs it. */
   readonly at: number
   readonly actor: string
-  /** From where. */
+  /** The network address from which the order came. */
   readonly address: string
-  /** In the words of the actor; null: none was given. */
+  /** The reason that the actor gave, or null if there was none. */
   readonly reason: string | null
   readonly isForced: boolean
-  /** The node was killed while it ran: some of it may be done. */
+  /**
+   * Whether the action is being run again because the node was killed during an earlier run. Part
+   * of the work may already be done.
+   */
   readonly isResumed: boolean
 }
 
 export interface ActionOutcome {
-  /** One sentence with numbers: what was done. Default: "NAME was DONE". */
+  /**
+   * What was done, in one sentence with numbers. Defaults to "NAME was DONE", with the definition's
+   * `done`.
+   */
   readonly summary?: string
-  /** `accepted`: it goes on. `unchanged`: it was so before. Default: `applied`. */
+  /**
+   * `accepted` means that the work continues in the background. `unchanged` means that the resource
+   * was already in the requested state. If this is omitted, the status is `applied`.
+   */
   readonly status?: 'accepted' | 'unchanged'
   readonly details?: object
-  /** Links of the record. Default: to the thing. */
+  /** The resources that the audit record links to. Defaults to the action's target. */
   readonly subjects?: readonly Subject[]
-  /** What takes it back. Default: {@link ActionDefinition.undoneBy}. */
+  /** The action that undoes this one. Defaults to {@link ActionDefinition.undoneBy}. */
   readonly undo?: {
     readonly action: string
     readonly input?: object
-    /** Of the thing, where it is another one. */
+    /**
+     * The name of the resource to run the undo action on, if it differs from this action's target.
+     */
     readonly name?: string
-    /** Of the only monitoring service that can do it; default: any. */
+    /**
+     * The URL of the only monitoring service that can perform the undo. By default any of them can.
+     */
     readonly url?: string
   } | null
-  /** The details are for the eyes of who asked alone, and are not stored. */
+  /**
+   * Whether the details are secret. They are then shown only to the requester, and are not stored.
+   */
   readonly isSecret?: boolean
 }
 
-/** Finds the things that actions are done to. */
+/** Locates the resources that actions apply to. */
 export interface ActionSubject<Api = unknown> {
-  /** Nodes that announce a thing of this name. Default: all nodes with the system are asked. */
+  /**
+   * Returns the nodes that announce a resource of this name. By default, all nodes that run the
+   * system are asked.
+   */
   announcedBy?(catalog: Pick<Catalog, 'queues'>, clusterId: string, name: string): readonly string[]
   /**
-   * Whether this node has it. Nodes that answer the same text share one thing, and the action runs
-   * on one of them; where they differ, it runs on each. Undefined: it has none.
+   * Returns a key for this node's part of a resource, or undefined if this node does not have the
+   * resource. Nodes that return the same key share one resource, and the action runs on only one of
+   * them. If their keys differ, it runs on each.
    */
   partOf(api: Api, name: string, nodeId: string): string | undefined
 }
 
-/** Declares the actions on one kind of thing, each with the type of its own input. */
+/**
+ * Returns a function that declares actions for one kind of resource, and infers the input type of
+ * each action.
+ */
 export function actionsOn<Api>(subject: string) {
   return <Members extends ActionMembers>(
     action: Omit<ActionDefinition<Api, Members>, 'subject'>,

@@ -1,9 +1,10 @@
 /**
- * A system: what it declares, and what it does in a running node.
+ * The types of a system: what it declares, and what it does in a running node.
  *
- * A node creates every system before its start. Then the system takes up what earlier runs kept,
- * joins the fabric once the node's id is known and before anything listens, and starts when the
- * node runs. When the node stops, `drain` comes before running requests end and `stop` after that.
+ * A node creates all its systems before it starts. Each system then restores the state that earlier
+ * runs stored, joins the fabric once the node's id is known and before anything listens, and starts
+ * when the node is running. When the node stops, `drain` is called before the running requests
+ * finish, and `stop` after that.
  */
 import type { Histogram } from '../../base/index.ts'
 import type { Offers, RoleHandler } from '../../fabric/index.ts'
@@ -29,165 +30,198 @@ import type { CatalogReader, FabricHost, SystemHost } from './hosts.ts'
 import type { SystemPage, SystemTableRow } from './page.ts'
 
 /**
- * @template Api what `node.system(definition)` returns
- * @template Snapshot what the metrics are read from
+ * The static declaration of a system.
+ * @template Api The type that `node.system(definition)` returns.
+ * @template Snapshot The type from which the system's metrics are read.
  */
 export interface SystemDefinition<Api = unknown, Snapshot = unknown> {
-  /** One word in lower case; part of paths and logs. */
+  /** The name of the system, as one lower-case word. It appears in HTTP paths and logs. */
   readonly name: string
   /**
-   * Its section of the settings table. A system without one takes its options from the function
-   * that makes the definition.
+   * The system's section of the settings table. A system without one takes its options from the
+   * function that creates its definition.
    */
   readonly settings?: Subsystem
-  /** Scopes it logs under. */
+  /** The log scopes that the system uses. */
   readonly logScopes?: Readonly<Record<string, LogComponent>>
   readonly metrics?: readonly MetricSection<Snapshot>[]
   /**
-   * Metrics that the dashboard charts on the page of a node, as they are declared. Default: all of
-   * a system that not every node has.
+   * The metrics that the dashboard charts on a node's page, by their declared names. By default, it
+   * charts all metrics of a system that is not part of every node.
    */
   readonly charts?: readonly string[]
   /**
-   * Names of its functions, and where commands for them run. Other nodes may have them where this
-   * one has switched the system off.
+   * The names of the system's functions, and where the commands for each one run. Other nodes may
+   * provide these functions even if the system is disabled on this one.
    */
   readonly functions?: Readonly<Record<string, Whereabouts>>
   /**
-   * Those by which people change something, with what a call changes: each call is recorded before
-   * its answer.
+   * The functions with which operators change something, each with a description of what a call
+   * changes. Every such call is written to the audit log before it is answered.
    */
   readonly changes?: Readonly<Record<string, ChangesOf>>
-  /** What operators can do to what it has, each declared with {@link actionsOn}. */
+  /**
+   * The actions that operators can perform on the system's resources, each declared with
+   * {@link actionsOn}.
+   */
   readonly actions?: readonly ActionDefinition[]
-  /** How the things are found that its actions are done to, by the `subject` of the actions. */
+  /**
+   * How to locate the resources that the actions apply to, keyed by the `subject` of the actions.
+   */
   readonly subjects?: Readonly<Record<string, ActionSubject<Api>>>
   /**
-   * Functions that whoever may call another one may call too, by that one: clients use them
-   * together.
+   * Maps a function to the other functions that the right to call it also grants, because clients
+   * use them together.
    */
   readonly includedRights?: Readonly<Record<string, readonly string[]>>
-  /** How to get it where no node has it; completes "no node registers 'NAME': ". */
+  /**
+   * Advice on how to enable the system if no node runs it. It completes the message "no node
+   * registers 'NAME': ".
+   */
   readonly whereNone?: string
   /**
-   * Those of them that wait for something to come: the time they take says nothing about how fast
-   * the node is.
+   * The system's functions that wait for an event, such as long polls. Their duration says nothing
+   * about the speed of the node.
    */
   readonly waitingFunctions?: readonly string[]
-  /** What `mpreg explain KIND NAME` can ask about. */
+  /** The kinds of resource that `mpreg explain KIND NAME` can explain for this system. */
   readonly explains?: readonly ExplainedKind[]
-  /** Announced to other nodes among the capabilities of a node where it is switched on. */
+  /** The capability that a node announces to other nodes if the system is enabled on it. */
   readonly capability?: string
-  /** What the dashboard shows of it, from all nodes that announce its capability. */
+  /** The system's dashboard page, which shows data from all nodes that announce its capability. */
   readonly page?: SystemPage
-  /** Finds its faults in the facts of a node: they are problems of the fabric as any other. */
+  /**
+   * The rules that find the system's faults in a node's facts. These are reported like any other
+   * problem of the fabric.
+   */
   readonly doctor?: SystemDoctor
-  /** Default: on every node. Where it is off, the system is neither loaded nor created. */
+  /**
+   * Returns whether the system is enabled. By default it is enabled on every node. A disabled
+   * system is neither loaded nor created.
+   */
   isOn?(settings: Settings): boolean
-  /** Creates the system for a node. A definition has this or `load`. */
+  /** Creates the system for a node. A definition has either this method or `load`. */
   create?(host: SystemHost): System<Api, Snapshot>
   /**
-   * Loads what creates the system: for code that only nodes with it need. Called for each node.
-   * @param settings of the node; undefined: any node
+   * Loads the function that creates the system, so that its code is imported only by nodes that run
+   * it. Called once for each node.
+   * @param settings The node's settings, or undefined to load the code for any node.
    */
   load?(settings?: Settings): Promise<(host: SystemHost) => System<Api, Snapshot>>
   /**
-   * An option of functions that the system carries out (`wrap`), and the setting that switches it
-   * on: without the system, such a function is refused.
+   * The function option that this system implements (see `wrap`), and the setting that enables the
+   * system. If the system is disabled, registering a function with that option is refused.
    */
   readonly functionOption?: { readonly name: keyof FunctionOptions; readonly setting: string }
 }
 
 export interface ExplainedKind {
-  /** Part of the path `/explain/KIND`. */
+  /** The `KIND` in the path `/explain/KIND`. */
   readonly kind: string
-  /** What the name is that of: `queue`. */
+  /** The kind of resource that the name refers to, such as `queue`. */
   readonly subject: string
-  /** What the explanation says, in one sentence. */
+  /** A one-sentence description of what the explanation covers. */
   readonly summary: string
-  /** Each cluster has its own answer. Default: any node that has the system answers for all. */
+  /**
+   * Whether each cluster has its own answer. By default, any node that runs the system answers for
+   * the whole fabric.
+   */
   readonly isOfCluster?: boolean
 }
 
 export interface System<Api = unknown, Snapshot = unknown> {
   /**
-   * For programs that run the node in their process. Undefined: switched off, though it may pass on
-   * messages of others.
+   * The API for the application that embeds the node. It is undefined if the system is disabled,
+   * although it may then still relay the messages of other nodes.
    */
   readonly api: Api | undefined
-  /** Registered with the node. */
+  /** The functions to register with the node. */
   readonly functions?: readonly SystemFunction[]
   /**
-   * The function that takes the place of one with the option that the definition names.
-   * @throws RegistrationError for a wrong value of the option
+   * Returns the replacement for a function that was registered with the definition's
+   * `functionOption`.
+   * @throws {RegistrationError} If the option's value is invalid.
    */
   wrap?(fn: RegisteredFunction, options: FunctionOptions): RegisteredFunction
-  /** What it does with frames of clients, by their role. */
+  /** The handlers for client frames, keyed by frame role. */
   readonly roles?: Readonly<Record<string, (frame: Frame, client: ClientFrame) => void>>
-  /** What it offers to other nodes right now, besides its functions. */
+  /** What the system currently announces to other nodes, in addition to its functions. */
   readonly offers?: SystemOffers
-  /** Topics for which it decides what subscribers get; one system of a node can have some. */
+  /**
+   * The topics for which the system decides what subscribers get. Only one system on a node can
+   * have such topics.
+   */
   readonly ruledTopics?: RuledTopics
   /**
-   * The catalog from which it answers questions, if that is not the one of the fabric: others that
-   * answer questions read it too.
+   * Returns the catalog from which the system answers queries, if that is not the fabric's own
+   * catalog. Other parts of the node that answer queries then use it too.
    */
   catalogCopy?(): CatalogReader | undefined
-  /** How its operations fare; null or absent: not measured. */
+  /** The measurements of the system's operations. It is absent if they are not measured. */
   readonly meter?: SystemMeter | undefined
-  /** Its part of the STATUS that peers get. */
+  /** Returns the system's part of the STATUS message that peers receive. */
   status?(): Readonly<Record<string, unknown>>
-  /** Takes up what earlier runs of the node kept in its storage, which is open. */
+  /** Restores the state that earlier runs of the node stored. The storage is open at this point. */
   restore?(): void | Promise<void>
-  /** The node's id is known, and nothing listens yet. */
+  /**
+   * Connects the system to the fabric. Called once the node's id is known, and before the node
+   * listens.
+   */
   join?(fabric: FabricHost): FabricPart
   start?(): void | Promise<void>
   /**
-   * The node is being taken out of service while it runs, or takes work again. Until then the
-   * system begins nothing that others can do.
+   * Called with true when the running node is taken out of service, and with false when it takes
+   * work again. In between, the system must not start work that other nodes can do.
    */
   takeOut?(isOut: boolean): void
-  /** What has to end before the node can stop without loss. */
+  /** Returns the work that must finish before the node can stop without losing anything. */
   unfinished?(): readonly Unfinished[]
   /**
-   * Groups that decide by majority in which this node has a vote: it is not taken out of service
-   * where the others are too few.
+   * Returns the majority-based groups in which this node has a vote. The node is not taken out of
+   * service if too few voters would remain.
    */
   majorities?(): readonly Majority[]
   drain?(): void
-  /** What it still writes to the storage is kept. */
+  /** Stops the system. Whatever it writes to the storage during this call is still kept. */
   stop?(): void | Promise<void>
   /**
-   * Announced besides the capability of its definition: what only some nodes with the system do.
+   * Returns the capabilities to announce in addition to the definition's, for features that only
+   * some nodes with the system have.
    */
   capabilities?(): readonly string[]
   /**
-   * The rows of one of its tables.
-   * @param isOfFabric also what is known here of other nodes: they are asked too, and know better
+   * Returns the rows of one of the system's dashboard tables.
+   * @param isOfFabric Whether to include what this node knows about other nodes. Those nodes are
+   *   asked too, and their own rows take precedence.
    */
   rows?(type: string, isOfFabric: boolean): readonly SystemTableRow[]
-  /** The one place its numbers come from. */
+  /** Returns the system's current statistics, which are the single source of all its metrics. */
   snapshot(): Snapshot
   /**
-   * What the monitoring service shows of it at paths that all nodes have, by their names in
-   * MonitorViews: `dns` for `GET /dns/metrics`.
+   * The system's answers for the monitoring paths that every node has, keyed by their names in
+   * MonitorViews. For example, `dns` answers `GET /dns/metrics`.
    */
   readonly paths?: Readonly<Record<string, () => object>>
-  /** What the doctor's rules judge: members of `GET /diagnosis`. */
+  /**
+   * Returns the facts that the doctor's rules evaluate. They appear as members of `GET /diagnosis`.
+   */
   facts?(): Readonly<Record<string, unknown>>
 }
 
 export interface Majority {
-  /** `the coordination group`. */
+  /** The name of the group for use in messages, such as `the coordination group`. */
   readonly what: string
-  /** Ids of all nodes with a vote. */
+  /** The ids of all voting nodes. */
   readonly members: readonly string[]
-  /** Those that do not answer. */
+  /** The ids of the voting nodes that are not responding. */
   readonly missing: readonly string[]
 }
 
 export interface Unfinished {
-  /** After the number: `unacknowledged deliveries of queue orders`. */
+  /**
+   * The words that follow the count in a message, such as `unacknowledged deliveries of queue
+   * orders`.
+   */
   readonly what: string
   readonly count: number
 }
@@ -199,84 +233,107 @@ export interface SystemFunction {
 }
 
 /**
- * @param args of the call, without the call itself.
- * @returns undefined for a call that changes nothing, or that another node records
+ * Describes the change that a call makes, for the audit log.
+ * @param args The arguments of the call, without the `Call` object.
+ * @returns Undefined if the call changes nothing, or if another node records it.
  */
 export type ChangesOf = (args: readonly unknown[], clusterId: string) => PeoplesChange | undefined
 
-/** Reads "WHAT was DONE". */
+/** A change that an operator makes. The audit log words it as "WHAT was DONE". */
 export interface PeoplesChange {
-  /** Such as `queue orders`. */
+  /** The resource that is changed, such as `queue orders`. */
   readonly what: string
-  /** Such as `emptied`. */
+  /** The past participle that describes the change, such as `emptied`. */
   readonly done: string
-  /** With a page of its own: its text is part of `what`. */
+  /** The changed resource, if it has its own dashboard page. Its text must be part of `what`. */
   readonly subject?: Subject
-  /** The command that takes it back. */
+  /** The CLI command that undoes the change. */
   readonly undo?: string
-  /** The equal action on the subject, and the one that takes it back. Default: no action does. */
+  /**
+   * The equivalent action on the subject, and the action that undoes it. By default no action
+   * corresponds to the change.
+   */
   readonly action?: { readonly name: string; readonly undoneBy: string }
-  /** The name that the caller gives itself. Who shows a credential is known by that. */
+  /**
+   * The name that the caller gives for itself. A caller that presents a credential is identified by
+   * that instead.
+   */
   readonly by?: string
   /**
-   * Whether the answer says that nothing has happened yet: the caller asks again, and nothing is
-   * recorded.
+   * Returns whether the answer says that nothing has happened yet. The caller then asks again, and
+   * nothing is recorded.
    */
   isPending?(answer: unknown): boolean
-  /** Whether the answer says that it was so before: then there is nothing to take back. */
+  /**
+   * Returns whether the answer says that the resource was already in the requested state, so that
+   * there is nothing to undo.
+   */
   isUnchanged?(answer: unknown): boolean
-  /** The node on which it was done, if the answer says so. */
+  /** Returns the node on which the change was made, if the answer names it. */
   nodeIn?(answer: unknown): string | undefined
-  /** Why nothing was changed, if the answer says so. */
+  /** Returns why nothing was changed, if the answer gives a reason. */
   refusalIn?(answer: unknown): string | undefined
 }
 
-/** Who sent a frame. */
+/** The context of a frame that a client sent: who sent it, and how to answer. */
 export interface ClientFrame {
   readonly caller: Caller
-  /** Requests that run for it end with its connection. */
+  /**
+   * The source under which to run requests for this client. They are aborted when its connection
+   * closes.
+   */
   readonly source: RequestSource
-  /** The frame as it arrived, for values that stay text. */
+  /** The frame as it arrived, for values that must stay unparsed. */
   readonly text: string
   /**
-   * Sends a frame back, as JSON text. The client gets an error instead of one that is too large for
-   * its connection.
+   * Sends a frame back, given as JSON text. If the frame is too large for the connection, the
+   * client gets an error instead.
    */
   answer(text: string): void
 }
 
-/** All that nodes announce but what each has: itself, its functions and its subscriptions. */
+/**
+ * The catalog entries that a system can announce. This excludes what every node announces anyway:
+ * itself, its functions and its subscriptions.
+ */
 export type SystemOffers = Partial<Omit<Offers, 'node' | 'functions' | 'topics' | 'holdsBack'>>
 
 export interface SystemMeter extends SystemSource {
-  /** Durations in ms since the start. */
+  /** Returns the histogram of operation durations since the node started, in milliseconds. */
   lifetimeLatencies(): Histogram
-  /** Operations that wait for their turn. */
+  /** Returns the number of operations that are waiting to run. */
   waiting?(): number
 }
 
-/** What a system does in the fabric. */
+/** The handlers through which a system takes part in the fabric. */
 export interface FabricPart {
   readonly messages?: readonly SystemMessages[]
-  /** What it does with frames that linked nodes send besides messages, by their role. */
+  /**
+   * The handlers for frames from linked nodes that are not fabric messages, keyed by frame role.
+   */
   readonly frames?: Readonly<Record<string, RoleHandler>>
-  /** One for each kind that the definition names. What only other nodes know comes later. */
+  /**
+   * One function for each kind in the definition's `explains`. It returns a promise if it has to
+   * ask other nodes.
+   */
   readonly explanations?: Readonly<
     Record<string, (name: string) => Explanation | Promise<Explanation>>
   >
-  /** A link to a node was made or lost. */
+  /** Called when a link to a node is opened or lost. */
   linked?(nodeId: string, isUp: boolean): void
 }
 
 /**
- * Messages of other nodes that are for a system of this one. Those for other nodes are passed on
- * before.
+ * Receives the messages that other nodes send to a system on this node. Messages addressed to other
+ * nodes are relayed before they get here.
  */
 export interface SystemMessages {
   readonly type: FabricMessage['message_type']
-  /** Default: all topics. */
+  /** Receives only the messages whose topic has this prefix. By default all topics are received. */
   readonly topicPrefix?: string
-  /** @param scan of the text the message came as; undefined when it came as an object */
+  /**
+   * @param scan The scan of the message's text, or undefined if the message arrived as an object.
+   */
   receive(
     from: Parameters<RoleHandler>[0],
     message: FabricMessage,

@@ -1,6 +1,6 @@
 /**
- * What a node gives its systems: SystemHost from their creation on, FabricHost once the node has an
- * id.
+ * The services that a node provides to its systems. `SystemHost` is available from their creation,
+ * and `FabricHost` once the node has an id.
  */
 
 import type { Viewer, Visibility } from '../../authorization/index.ts'
@@ -37,41 +37,49 @@ export interface SystemHost {
   readonly env: Env
   readonly settings: Settings
   /**
-   * Keeps what must be there after a restart: pairs of key and value, and logs. Undefined: the
-   * settings ask for no storage, and all ends with the process. Opened when it is needed first.
+   * Returns the storage for state that must survive a restart: key-value pairs and logs. It is
+   * opened on first use. Returns undefined if the settings configure no storage, in which case all
+   * state ends with the process.
    */
   storage(): NodeStorage | undefined
   /**
-   * Locks and settings that several nodes agree on; undefined: this node has no member of a group.
+   * Returns the locks and shared settings that several nodes agree on, or undefined if this node is
+   * not part of a coordination group.
    */
   coordination(): Coordination | undefined
   /**
-   * Where the node is one of several processes of a machine: resolves with true in the first of
-   * them that asks for a key and a time.
+   * Claims a key and a due time among the processes of a machine, and resolves with true only in
+   * the first process that asks. It is set only if the node is one of several such processes.
    */
   readonly claimOnMachine?: ((key: string, dueMs: number) => Promise<boolean>) | undefined
   /**
-   * Puts something on record so that nobody can change it unnoticed, once the node has started;
-   * undefined: it keeps no ledger.
+   * Returns the node's tamper-evident ledger, to which records can be added once the node has
+   * started. Returns undefined if the node keeps no ledger.
    */
   ledger(): { record(data: unknown): Promise<unknown> } | undefined
-  /** The node's URL; its port is 0 until the node has one. */
+  /** Returns the node's URL. Its port is 0 until one has been assigned. */
   nodeId(): string
-  /** Topics of this node. */
+  /** The topic exchange of this node. */
   readonly exchange: Exchange
-  /** Functions of this node. */
+  /** The functions registered on this node. */
   readonly registry: Pick<Registry, 'list'>
   readonly isBuiltin: BuiltinFunctions['isBuiltin']
   readonly visibility: Visibility
   readonly refusals: RefusalLedger
   readonly foreign: ForeignOffers
   readonly diagnostics: Diagnostics
-  /** The history of requests; undefined: nothing is measured. */
+  /** The history of requests, or undefined if the node takes no measurements. */
   readonly events: Pick<EventLog, 'report' | 'answered'> | undefined
-  /** To subscribers here and on other nodes; the number of the former. */
+  /**
+   * Publishes a message to the subscribers on this node and on other nodes. Returns the number of
+   * local deliveries.
+   */
   publishEverywhere(message: Message): number
   subscribe(patterns: readonly string[], receive: (message: Message) => void): Cancel
-  /** Who subscribes; undefined: the node's own process, which may see everything. */
+  /**
+   * Returns the viewer behind a subscriber, or undefined for the node's own process, which may see
+   * everything.
+   */
   viewerOf(subscriber: Subscriber): Viewer | undefined
 }
 
@@ -82,49 +90,59 @@ export interface CatalogReader extends Pick<Catalog, 'generation' | 'node'> {
 export interface FabricHost {
   readonly nodeId: string
   readonly catalog: Catalog
-  /** What the node answers questions from: its catalog, or the copy of its resolver mode. */
+  /**
+   * Returns the catalog from which the node answers queries: its own or, in resolver mode, the
+   * resolver's copy.
+   */
   answeredFrom(): CatalogReader
   readonly announcer: Pick<Announcer, 'offer' | 'withdraw'>
   readonly peers: Pick<Peers, 'events' | 'links' | 'resolve' | 'statusOf' | 'views'>
-  /** Takes nodes that were found outside the fabric, and reports what became of them. */
+  /** Dials nodes that were discovered outside the fabric, and reports the outcome for each. */
   readonly dialing: Pick<Dialing, 'explain' | 'seek'>
   readonly links: PeerSender
-  /** Sends messages to nodes wherever they are, and passes on those of others. */
+  /** Sends messages to any node of the fabric, and relays the messages of other nodes. */
   readonly router: MessageRouter
   readonly membership: Pick<Membership, 'stateOf'>
   /**
-   * Calls the observer when a node is suspected, fails, leaves or is back. The returned function
-   * stops that.
+   * Calls the observer when a node is suspected, fails, leaves or recovers. Returns a function that
+   * removes the observer.
    */
   observeMembers(observer: (change: MembershipChange) => void): () => void
-  /** Why nothing can be sent to a node now; undefined when it can. */
+  /** Returns why nothing can be sent to a node now, or undefined if it is usable. */
   nodeProblem(nodeId: string): ExplainedReason | undefined
-  /** Whether messages may go to a cluster. */
+  /** Returns whether messages may be sent to a cluster. */
   allowsCluster(clusterId: string): boolean
-  /** What would become of a message for a cluster now. Changes nothing. */
+  /** Returns how a message for a cluster would be routed now. It changes no state. */
   planFor(clusterId: string): Plan
-  /** Whether functions of a cluster are called only where no other has them. */
+  /**
+   * Sets whether a cluster is avoided. The functions of an avoided cluster are called only if no
+   * other cluster has them.
+   */
   avoid(clusterId: string, isAvoided: boolean): void
-  /** Nodes of this cluster and implementation that are linked and alive. */
+  /** Returns the linked, live nodes of this cluster that run this implementation. */
   siblings(): readonly string[]
-  /** Why another cluster may not use a function here; undefined when it may. */
+  /** Returns why another cluster may not use a function on this node, or undefined if it may. */
   refusalOf(clusterId: string | null, fun: string): string | undefined
   /**
-   * Whether a neighbour has proved to be a node, so that the names of callers that it sends count.
+   * Returns whether a neighbour has authenticated as a node, so that the caller names that it sends
+   * are trusted.
    */
   vouches(nodeId: string): boolean
   readonly callNode: CallNode
-  /** Undefined: the settings name none. */
+  /** Access to the hubs, or undefined if the settings name none. */
   readonly hubs: FabricHubs | undefined
-  /** Requests as clients send them, under the same rules. */
+  /** Runs requests in the form in which clients send them, and under the same rules. */
   readonly requests: Pick<Executor, 'abandon' | 'execute' | 'follow' | 'requests'>
-  /** How large the answer to a call may be: as large as the connection to its caller carries. */
+  /**
+   * Returns the maximum size of the answer to a call, which is what the connection to its caller
+   * can carry.
+   */
   answerBytesMax(call: Call): number
-  /** Whose routes are believed, and by which keys. */
+  /** Returns whose route announcements are trusted, and with which keys. */
   routeTrust(): RouteTrustSnapshot
   /**
-   * Resolves when linked nodes know of what has changed here, and this node of what has changed
-   * there; undefined: there are none.
+   * Resolves when the linked nodes have received this node's changes, and this node has received
+   * theirs. Returns undefined if no node is linked.
    */
   synced(): Promise<void> | undefined
 }
@@ -132,24 +150,25 @@ export interface FabricHost {
 export interface FabricHubs {
   readonly links: Pick<Hubs, 'clusters' | 'explain' | 'hasOwnHub' | 'role' | 'snapshot'>
   /**
-   * Has a hub answer a question that nodes answer for themselves, since it knows all clusters; the
-   * promise is one of undefined when none answers. Undefined: this node knows all clusters itself.
+   * Sends a hub a query that nodes normally answer themselves, because the hub knows all clusters.
+   * The promise resolves with undefined if no hub answers. This member is undefined if this node
+   * knows all clusters itself.
    */
   readonly ask:
     | ((fun: string, request: Readonly<Record<string, unknown>>, parent?: Call) => Promise<unknown>)
     | undefined
 }
 
-/** Functions and queues that only clusters offer which this node does not allow. */
+/** The functions and queues that are offered only by clusters that this node does not allow. */
 export interface ForeignOffers {
-  /** Who offers it, the latest first: one offer a cluster. */
+  /** Returns the offers of a function or queue, one for each cluster, latest first. */
   of(kind: 'functions' | 'queues', name: string): readonly ForeignOffer[]
   /**
-   * Which setting keeps the cluster out, and what to do. Completes "NAME is offered by cluster C,
-   * ".
+   * Returns which setting excludes the cluster, and how to fix that. The text completes "NAME is
+   * offered by cluster C, ".
    */
   remedy(clusterId: string): string
-  /** Undefined when no node offers it. */
+  /** Explains why a function or queue is unavailable. Returns undefined if no node offers it. */
   explain(
     kind: 'functions' | 'queues',
     name: string,
@@ -159,7 +178,7 @@ export interface ForeignOffers {
 export interface ForeignOffer {
   readonly cluster_id: string
   readonly node_id: string
-  /** Unix seconds. */
+  /** When the offer was first seen, in Unix seconds. `last_at` has the same unit. */
   readonly first_at: number
   readonly last_at: number
 }

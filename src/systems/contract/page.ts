@@ -1,73 +1,87 @@
 /**
- * What the dashboard shows of a system. It draws every page from this declaration: no system brings
- * code of its own.
+ * Declares what the dashboard shows for a system. The dashboard renders every system page from this
+ * declaration, and no system supplies its own UI code.
  */
 
 export interface SystemPage {
   /**
-   * One word: `services` for `/ui/services`. Where the dashboard has such a page already, the
-   * tables stand on that.
+   * The page's path segment, as one word: `services` gives `/ui/services`. If the dashboard already
+   * has such a page, the tables are added to it.
    */
   readonly path: string
-  /** In the menu. */
+  /** The title of the page in the menu. */
   readonly title: string
-  /** What the page answers, in one sentence. */
+  /** A one-sentence description of what the page shows. */
   readonly about: string
   readonly tables: readonly SystemTable[]
   readonly charts?: readonly SystemChart[]
 }
 
 /**
- * Each row is about something with a name, or about a node: then no column is called `name`, and
- * there is one row of each node that has the system.
+ * A table on a system's page. Each row describes either a named resource or a node. A table about
+ * nodes has no column called `name`, and has one row for each node that runs the system.
  */
 export interface SystemTable {
-  /** In the plural: `GET /mgmt/v1/catalog?type=caches`. */
+  /**
+   * The plural name under which the rows are queried, such as `caches` in `GET
+   * /mgmt/v1/catalog?type=caches`.
+   */
   readonly type: string
   readonly title: string
-  /** What a row is, in the singular: `service`. */
+  /** The singular noun for one row, such as `service`. */
   readonly row: string
   /**
-   * What each row says besides its node and cluster, with a description, the most important first:
-   * small screens leave out the last ones. The heading, the unit and how a value is written follow
-   * from the name: `reads_per_second`, `used_bytes`, `since`, `ends_at`. Texts are sentences in
-   * which nodes are links.
+   * The columns in addition to node and cluster, each with a description. List the most important
+   * first, because small screens omit the last ones. The heading, the unit and the format of a
+   * value are derived from the column's name, as in `reads_per_second`, `used_bytes`, `since` and
+   * `ends_at`. Text values are shown as sentences in which node ids become links.
    */
   readonly columns: Readonly<Record<string, string>>
-  /** In place of an empty table: why it is empty, or what fills it. */
+  /**
+   * The text shown instead of an empty table. It says why the table is empty, or what would fill
+   * it.
+   */
   readonly none: string
-  /** The rows can be explained by their names, and so can names that have no row. */
+  /** Lets users request an explanation by name, both for rows and for names that have no row. */
   readonly explain?: TableExplanation
-  /** Announced by the nodes that have rows. Default: that of the system. */
+  /**
+   * The capability announced by the nodes that have rows for this table. Defaults to the system's
+   * capability.
+   */
   readonly capability?: string
-  /** Each node of a cluster has the same rows: only a few are asked. */
+  /**
+   * Whether all nodes of a cluster have the same rows, so that only a few of them need to be asked.
+   */
   readonly isOfCluster?: boolean
 }
 
 export interface TableExplanation {
-  /** One of those that the system explains. */
+  /** One of the kinds in the system's `explains`. */
   readonly kind: string
-  /** What somebody wants to know: `Why is a service found, or not?` */
+  /** The question that the explanation answers, such as `Why is a service found, or not?` */
   readonly question: string
-  /** Of a name. */
+  /** An example of a name to ask about. */
   readonly example: string
 }
 
 export interface SystemChart {
-  /** As it is declared among the metrics. A counter is charted by how much it rises in a second. */
+  /**
+   * The name of the metric, as declared in the system's `metrics`. A counter is charted as its rate
+   * per second.
+   */
   readonly metric: string
   readonly title: string
-  /** What becomes of the numbers of several nodes. */
+  /** How the values of several nodes are aggregated. */
   readonly of: 'sum' | 'max'
 }
 
-/** What a system says of one row, besides the columns that it declares. */
+/** The fields that a system can set on a row, in addition to its declared columns. */
 export interface SystemTableRow {
-  /** Whether somebody has to look at it. Default: nobody can say. */
+  /** Whether the row needs an operator's attention. If this is omitted, its status is unknown. */
   readonly mark?: 'ok' | 'info' | 'warning' | 'critical'
-  /** Rows with the same are one, whichever nodes have them. */
+  /** Rows with the same id are merged into one, whichever nodes report them. */
   readonly id?: string
-  /** Of another node than this one, with its cluster. */
+  /** Set this, together with `cluster_id`, if the row is about another node. */
   readonly node_id?: string
   readonly cluster_id?: string
   readonly [column: string]: unknown

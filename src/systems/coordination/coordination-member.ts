@@ -1,8 +1,8 @@
 /**
- * The member of the coordination group that a node has, through its life. It reads its storage,
- * takes part in the bootstrap of the group if there is none yet, and then runs as a Raft member
- * (raft/group.ts). While it leads, it also answers the requests of programs
- * (requests/leader-service.ts).
+ * Manages the lifecycle of this node's member of the coordination group. The member loads its
+ * storage, takes part in bootstrapping the group if none exists yet, and then runs as a Raft member
+ * (see raft/group.ts). While it is the leader, it also answers the requests of applications (see
+ * requests/leader-service.ts).
  */
 import { comparableNodeUrl, type LogScope } from '../../base/index.ts'
 import { CoordinationInputError } from '../../wire/index.ts'
@@ -25,39 +25,48 @@ import { MemberStore, type StoredMember } from './storage/member-store.ts'
 import { TimedStore } from './storage/timed-store.ts'
 
 const GROUP = 'coordination'
-/** How long a node that was just started may take to answer. */
+/** How long a node that has just started may take to respond. */
 const MEMBER_MS = 10_000
 const MEMBER_RETRY_MS = 200
-/** A member that is silent for longer has no mere stall. Heartbeats come several times a second. */
+/**
+ * A member that has not responded for this long counts as unreachable rather than briefly stalled.
+ * Heartbeats are sent several times a second.
+ */
 const SILENT_MS = 3_000
-/** Leaders that `mpreg explain leader` shows. */
+/** The number of recent leader changes that `mpreg explain leader` shows. */
 const LEADERS_MAX = 20
 
 export class CoordinationMember {
-  /** The nodes of `coordination_members`, in the normal form of their URLs. */
+  /** The normalized URLs of the nodes in `coordination_members`. */
   readonly nodes: readonly string[]
   readonly machine = new CoordinationMachine()
-  /** Who led, as far as this node has heard; the latest last. */
+  /** The leader changes that this node has seen, oldest first. */
   readonly leaders: ExplainedLeader[] = []
   readonly #host: SystemHost
   readonly #others: OtherMembers
   readonly #log: LogScope
-  /** Both are set by {@link restore}: before its start, a node leaves its storage alone. */
+  /**
+   * `#store` and `#disk` are set by {@link restore}, because a node does not touch its storage
+   * before it starts.
+   */
   #store: MemberStore | undefined
   #disk: TimedStore | undefined
-  /** Names the member's storage too: whoever lost it comes back as another member. */
+  /**
+   * The member id. It also identifies the member's storage, so a node that loses its storage comes
+   * back as a different member.
+   */
   #id = ''
-  /** Known once the node has its address. */
+  /** The node's normalized URL, which is set once the node has its address. */
   #node: string | undefined
   #stored: StoredMember | undefined
   #transport: RaftTransport | undefined
   #bootstrap: Bootstrap | undefined
-  /** Undefined until the group has begun. */
+  /** The running Raft group, or undefined until it has started. */
   #group: Group<readonly Result[]> | undefined
   #leaderService: LeaderService | undefined
-  /** Why it can not go on. */
+  /** The error that stopped the member, if any. */
   #stopCause: Error | undefined
-  /** The group has another member at this node, whose storage is gone. */
+  /** Whether the group knows this node by an earlier member id whose storage has been lost. */
   #isReplaceable = false
   #isStopped = false
 
@@ -81,7 +90,7 @@ export class CoordinationMember {
     return this.#group
   }
 
-  /** The node that leads; undefined: none is known here. */
+  /** The URL of the leader's node, or undefined if this node knows of no leader. */
   get leader(): string | undefined {
     const leader = this.#group?.member.leader
     return leader == null ? undefined : nodeOf(leader)
@@ -95,17 +104,17 @@ export class CoordinationMember {
     return this.#group?.member.members ?? this.#stored?.members ?? { voters: [], learners: [] }
   }
 
-  /** Whether it has ever taken part in a group. */
+  /** Whether this member has ever taken part in a group. */
   get isUsed(): boolean {
     return this.term > 0
   }
 
-  /** How long the disk takes for a write. */
+  /** The average duration of a write to the disk. */
   get diskMs(): number | undefined {
     return this.#disk?.averageMs
   }
 
-  /** Whether its node has stopped. */
+  /** Whether the member's node has stopped. */
   get isStopped(): boolean {
     return this.#isStopped
   }
@@ -118,7 +127,10 @@ export class CoordinationMember {
     return this.#stopCause instanceof OlderLogError
   }
 
-  /** Undefined: its storage is the one that the group knows, or there is no group yet. */
+  /**
+   * An error message if this node has lost the storage that the group knows it by. It is undefined
+   * if the storage is the right one or there is no group yet.
+   */
   get lostStorage(): string | undefined {
     return this.#isReplaceable && !this.isUsed
       ? `the storage of this node is another one than the group knows: run mpreg raft replace ${this.node}`
@@ -129,17 +141,19 @@ export class CoordinationMember {
     return this.#store?.trouble()
   }
 
-  /** Why there is no group yet, as far as this node knows. */
+  /** Why the group has not formed yet, as far as this node knows. */
   get waitsBecause(): string | undefined {
     const python = this.nodes.find((node) => this.#others.isPython(node))
     if (python !== undefined) return pythonProblem(python)
     return this.lostStorage ?? this.storageTrouble ?? this.#bootstrap?.problem()
   }
 
-  // ── Life
-  // ────────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Lifecycle ---
 
-  /** @throws CoordinationSetupError, DamagedMemberError (by way of the promise) */
+  /**
+   * Loads the member's stored state. Rejects with `CoordinationSetupError` if the node has no
+   * durable storage, and with `DamagedMemberError` if the state is corrupt.
+   */
   async restore(): Promise<void> {
     const { env } = this.#host
     const storage = this.#host.storage()
@@ -158,7 +172,11 @@ export class CoordinationMember {
     }
   }
 
-  /** @throws CoordinationSetupError */
+  /**
+   * Connects the member to the fabric.
+   * @throws {CoordinationSetupError} If `coordination_members` does not list this node, or the
+   *   storage belongs to another node.
+   */
   join({ nodeId, router }: FabricHost): void {
     const { env } = this.#host
     this.#node = comparableNodeUrl(nodeId)
@@ -191,7 +209,7 @@ export class CoordinationMember {
     else this.#bootstrap?.start()
   }
 
-  /** Another member leads before this one stops answering. */
+  /** Transfers the leadership, so that another member leads before this one stops responding. */
   drain(): void {
     if (this.#group?.member.role === 'leader') this.#group.transferLeadership()
   }
@@ -203,8 +221,7 @@ export class CoordinationMember {
     this.#group?.stop()
   }
 
-  // ── Messages and requests
-  // ───────────────────────────────────────────────────────────────────────────────────────────
+  // --- Messages and requests ---
 
   receive(message: Parameters<RaftTransport['read']>[0]): void {
     const frame = this.#transport?.read(message)
@@ -213,14 +230,15 @@ export class CoordinationMember {
     if ('founding' in body) return this.#bootstrap?.receive(nodeOf(from), body)
     if (to !== this.#id) return this.#skip(frame)
     if (this.#group !== undefined) return this.#group.receive(from, body)
-    // The group runs: this member was just added to it, or was waiting for its first leader.
+    // A Raft message shows that the group is running, so start. This member has either just been
+    // added or was waiting for the first leader.
     if (this.#stored !== undefined) this.#begin(false)
     else void this.#found({ voters: [], learners: [] }).then(() => this.#begin(false))
   }
 
   /**
-   * Answers as the leader.
-   * @throws NotLeaderError and those of {@link LeaderService.answer} (by way of the promise)
+   * Answers a request as the leader. Rejects with `NotLeaderError`, or with the errors of
+   * {@link LeaderService.answer}.
    */
   async answer(
     request: CoordinationRequest,
@@ -231,8 +249,8 @@ export class CoordinationMember {
   }
 
   /**
-   * Members that this node can not reach, or that do not answer their leader, and how many members
-   * there are.
+   * Returns the members that this node cannot reach or that do not respond to the leader, and the
+   * total number of members.
    */
   unreachable(): { readonly missing: readonly string[]; readonly members: number } {
     const missing = this.#bootstrap?.missing() ?? []
@@ -243,12 +261,11 @@ export class CoordinationMember {
     }
   }
 
-  // ── Repair
-  // ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Repair ---
 
   /**
-   * The member that a node has now.
-   * @throws CoordinationInputError if it does not answer (by way of the promise)
+   * Asks a node which member it currently runs. Rejects with `CoordinationInputError` if the node
+   * is not listed or does not respond.
    */
   async memberOf(node: string, timeoutMs: number): Promise<MemberFound> {
     const { clock, timers } = this.#host.env
@@ -258,7 +275,7 @@ export class CoordinationMember {
         `${node} is no member: coordination_members has ${this.nodes.join(', ')}`,
       )
     if (url === this.node) return { member: this.#id, isEmpty: !this.isUsed }
-    // A node that was just started may have no link yet.
+    // Retry for a while, because a node that has just started may not have a link yet.
     const untilMs = clock.monotonic() + Math.min(MEMBER_MS, timeoutMs - MEMBER_RETRY_MS)
     for (;;) {
       try {
@@ -275,7 +292,8 @@ export class CoordinationMember {
   }
 
   /**
-   * Begins a new group with the state of this member alone, after most others are lost for good.
+   * Starts a new group from this member's state alone, after a majority of the members has been
+   * permanently lost.
    */
   async recover(lost: readonly string[]): Promise<void> {
     if (this.#group === undefined || this.#store === undefined || !this.isUsed)
@@ -291,7 +309,7 @@ export class CoordinationMember {
     })
     this.#leaderService?.stop()
     this.#group.stop()
-    // Under a new id, so that lost members that come back with their old storage can not reach it.
+    // Use a new id, so that lost members that return with their old storage cannot reach this one.
     this.#id = this.#newId()
     const members = { voters: [this.#id], learners: [] }
     const snapshot = survivingSnapshot(member, appliedIndex, this.machine, members)
@@ -307,14 +325,14 @@ export class CoordinationMember {
     return memberId(this.node, Buffer.from(this.#host.env.random.bytes(6)).toString('hex'))
   }
 
-  /** Stores with which members the group begins. */
+  /** Stores the group's initial membership. */
   async #found(members: Members): Promise<void> {
     this.#stored = await this.#store?.found(this.#id, members)
   }
 
   /**
-   * Runs the stored member.
-   * @param isFirst it becomes a candidate at once
+   * Starts the stored member.
+   * @param isFirst Whether it becomes a candidate immediately.
    */
   #begin(isFirst: boolean): void {
     if (this.#group !== undefined || this.#stored === undefined || this.#disk === undefined) return
@@ -345,7 +363,7 @@ export class CoordinationMember {
     this.#transport?.send(nodeOf(to), { from: this.#id, to, body })
   }
 
-  /** Entries were applied, or the leader changed. */
+  /** Called when entries were applied or the leader changed. */
   #changed(): void {
     this.#leaderService?.changed()
     const { leader: node = null, term } = this
@@ -366,7 +384,7 @@ export class CoordinationMember {
     this.#leaderService?.stop()
   }
 
-  /** The message is for a member that this node had before it lost its storage. */
+  /** Ignores a message addressed to the member that this node had before it lost its storage. */
   #skip({ from, to }: RaftFrame): void {
     if (!this.isUsed && !this.#isReplaceable) {
       this.#isReplaceable = true
@@ -381,8 +399,8 @@ export class CoordinationMember {
   }
 
   /**
-   * Members whose nodes are linked, and that do not answer their leader. Only the leader knows of
-   * any.
+   * Returns the members that do not respond to the leader, even if their nodes are linked. The list
+   * is empty unless this node is the leader.
    */
   #silent(): string[] {
     const { leadership, members } = this.#group?.member ?? {}
@@ -394,7 +412,10 @@ export class CoordinationMember {
   }
 }
 
-/** Why there is no group while a node of the Python implementation is listed. */
+/**
+ * Returns the message that explains why no group can form while `coordination_members` lists a
+ * Python node.
+ */
 export function pythonProblem(node: string): string {
   return `${node} is a node of the Python implementation, which has no locks and shared settings: take it out of coordination_members on all members`
 }

@@ -1,4 +1,4 @@
-/** The doctor's rules for coordination groups. Each cluster has its own. */
+/** The doctor's rules for coordination groups. Each cluster has its own group. */
 import {
   commands,
   doctorOf,
@@ -15,42 +15,45 @@ import { reachOf } from './default-group/doctor.ts'
 const { flag, listOf, number, optional, record, text } = factsOf
 
 const coordinationFacts = record({
-  /** Absent: none. */
+  /** Absent if no leader is known. */
   leader: optional(text),
   missing: listOf(text),
-  /** Why the member of this node can not go on. */
+  /** Why this node's member has stopped, if it has. */
   stopped: optional(text),
-  /** It goes on when it is taken into the group again. */
+  /** Whether the member has lost its storage. It resumes once it is added to the group again. */
   lost_storage: optional(flag),
-  /** It has stopped because its stored log is an older copy. */
+  /** Whether the member has stopped because its stored log is an outdated copy. */
   older_log: optional(flag),
-  // Of nodes of this release.
-  /** As its settings name them. */
+  // The following fields are sent only by nodes of this release.
+  /** The members listed in the node's settings. */
   members: optional(listOf(text)),
-  /** Its rules of who may change what, as text. */
+  /** The node's `coordination_rights` rules, as text. */
   rights: optional(text),
-  /** How often somebody was elected lately. */
+  /** The number of recent elections. */
   elections: optional(number),
-  /** How long its disk takes to keep a change. */
+  /** How long the node's disk takes to persist a change. */
   disk_ms: optional(number),
-  /** It is being taken out of service. */
+  /** Whether the node is being taken out of service. */
   leaving: optional(flag),
 })
 export type CoordinationFacts = FactsOf<typeof coordinationFacts>
 
 const nodeFacts = record({
-  /** Absent: no member, or a node of an older version. */
+  /** Absent if the node is not a member or runs an older version. */
   coordination: optional(coordinationFacts),
-  /** Absent: the node keeps nothing on disk. */
+  /** Absent if the node stores nothing on disk. */
   storage: optional(record({ path: text })),
 })
 export type CoordinationNodeFacts = FactsOf<typeof nodeFacts>
 
-/** Elections within the time that the facts count. */
+/** More elections than this within the period that the facts cover are reported. */
 const ELECTIONS_MAX = 5
-/** Followers lose patience after 600 ms, and hear nothing while the disk is waited for. */
+/**
+ * Followers start an election after 600 ms without a message, and they receive none while the
+ * leader waits for its disk.
+ */
 const DISK_MS_MAX = 200
-/** A member that is started again is back within this time. */
+/** A member that is being restarted comes back within this time. */
 const RESTART_SECONDS = 10
 
 type Exam = Examination<CoordinationNodeFacts>
@@ -58,7 +61,7 @@ type Exam = Examination<CoordinationNodeFacts>
 interface MemberFacts extends CoordinationFacts {
   readonly node: string
   readonly cluster: string
-  /** Of its storage. */
+  /** The path of the member's storage. */
   readonly path: string | undefined
 }
 
@@ -71,14 +74,17 @@ const groupsIn = (exam: Exam): MemberFacts[][] => [
   ...Map.groupBy(membersIn(exam), ({ cluster }) => cluster).values(),
 ]
 
-/** Members that know that they lead, each with its group. */
+/** Returns the members that consider themselves the leader, each with its group. */
 const leadersIn = (exam: Exam): { leader: MemberFacts; group: MemberFacts[] }[] =>
   groupsIn(exam).flatMap((group) => {
     const leader = group.find(({ leader: led, node }) => led === node)
     return leader === undefined ? [] : [{ leader, group }]
   })
 
-/** Whether the leader lost its link a moment ago, as when the node is started again. */
+/**
+ * Returns whether the leader lost its link to a node only moments ago, as happens when the node is
+ * restarted.
+ */
 function isRestarting({ nodes, sightings }: Exam, leader: string, node: string): boolean {
   const lostAt = sightings.get(node)?.find(({ by }) => by.node_id === leader)?.peer
     .link?.last_disconnect_at
@@ -86,7 +92,10 @@ function isRestarting({ nodes, sightings }: Exam, leader: string, node: string):
   return lostAt != null && now !== undefined && now - lostAt < RESTART_SECONDS
 }
 
-/** The first member of a group, and one that has other settings. */
+/**
+ * Finds groups whose members' settings differ. For each it returns the first member and one that
+ * differs from it.
+ */
 function differingIn(exam: Exam): { first: MemberFacts; other: MemberFacts }[] {
   return groupsIn(exam).flatMap((group) => {
     const [first] = group as [MemberFacts]
@@ -106,7 +115,7 @@ function differingSetting({ first, other }: { first: MemberFacts; other: MemberF
   return isSameList ? 'coordination_rights' : 'coordination_members'
 }
 
-/** Nodes that leave, where those that stay are no majority. */
+/** Finds groups in which the nodes being taken out of service would leave no majority behind. */
 function breakingDrainsIn(exam: Exam): { leaving: string[]; left: string[] }[] {
   return leadersIn(exam).flatMap(({ group, leader }) => {
     const all = leader.members ?? []
@@ -136,7 +145,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     command: ({ node }) => shellCommand('mpreg raft status --url', node),
     effects: ({ members = [], missing, node: own }) => [
       ...missing.flatMap((node) => [`member:${node}`, `peer:${node}`]),
-      // Its leader may be there, and nothing comes from it.
+      // The leader may be running while its messages do not arrive.
       ...members.filter((node) => node !== own).map((node) => linkBetween(own, node)),
     ],
     many: 'coordination groups have no leader',

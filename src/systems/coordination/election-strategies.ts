@@ -1,14 +1,15 @@
 /**
- * Which cluster owns a namespace, by one of three rules behind one interface. Two of them are
- * preferences: each program computes them from the metrics that it knows, so two programs may come
- * to different results. Where there must be one owner, use the one that a Raft group elects.
+ * Three strategies with a common interface for choosing the cluster that owns a namespace. Two of
+ * them only express a preference: each application computes the result from the metrics that it
+ * knows, so two applications may disagree. If there must be exactly one owner, use the strategy
+ * that is backed by a Raft group.
  */
 import { optionProblem, optionRules } from '../../base/index.ts'
 import { compareCodePoints, InvalidOptionError } from '../../wire/index.ts'
 import type { RaftGroup } from './default-group/node-raft.ts'
 
 export interface ClusterMetrics {
-  /** Shares, from 0 to 1. */
+  /** `cpuUsage`, `memoryUsage` and `cacheHitRate` are fractions from 0 to 1. */
   readonly cpuUsage: number
   readonly memoryUsage: number
   readonly cacheHitRate: number
@@ -17,14 +18,14 @@ export interface ClusterMetrics {
 }
 
 export interface LeaderElection {
-  /** Rejects with NoMajorityError when nobody was elected. */
+  /** Elects the leader of a namespace. Rejects with `NoMajorityError` if no leader was elected. */
   electLeader(namespace: string): Promise<string>
-  /** The last one that was elected; null: nobody leads. */
+  /** Returns the most recently elected leader, or null if there is none. */
   currentLeader(namespace: string): string | null
   isLeader(namespace: string): boolean
   /**
-   * What is left out counts as 0.
-   * @throws InvalidOptionError
+   * Sets the metrics of a cluster. Omitted metrics count as 0.
+   * @throws {InvalidOptionError} If the cluster name or a metric is invalid.
    */
   updateMetrics(cluster: string, metrics: Partial<ClusterMetrics>): void
   stepDown(namespace: string): void
@@ -37,10 +38,10 @@ const IDLE: ClusterMetrics = {
   activeConnections: 0,
   networkLatencyMs: 0,
 }
-/** Of a program that knows nothing of its own cluster. */
+/** The fitness assumed for the application's own cluster until its metrics are known. */
 const OWN_FITNESS = { metrics: 75, quorum: 80 }
 
-/** How well a cluster can lead, from 0 to 100. */
+/** Returns how well suited a cluster is to lead, from 0 to 100. */
 export function clusterFitness(metrics: Partial<ClusterMetrics>): number {
   const { activeConnections, cacheHitRate, cpuUsage, memoryUsage, networkLatencyMs } = {
     ...IDLE,
@@ -56,8 +57,8 @@ export function clusterFitness(metrics: Partial<ClusterMetrics>): number {
 }
 
 /**
- * The cluster with the best metrics. Of equal ones, the own cluster leads, or else the one that was
- * known first.
+ * Elects the cluster with the best metrics. A tie goes to the local cluster, or otherwise to the
+ * one that was known first.
  */
 export function metricElection(clusterId: string): LeaderElection {
   return preference(clusterId, (known) => {
@@ -68,14 +69,15 @@ export function metricElection(clusterId: string): LeaderElection {
 }
 
 /**
- * The same once metrics of `quorumSize` clusters are known, and the own cluster until then. Of
- * equal ones, the own cluster leads, or else the last by name.
+ * Elects the cluster with the best metrics once the metrics of `quorumSize` clusters are known, and
+ * the local cluster until then. A tie goes to the local cluster, or otherwise to the one whose name
+ * sorts last.
  */
 export function quorumElection(
   clusterId: string,
   { quorumSize }?: { readonly quorumSize?: number },
 ): LeaderElection
-/** The same, where the option may be `undefined`. */
+/** This overload also accepts `undefined` for `quorumSize`. */
 export function quorumElection(
   clusterId: string,
   options?: { readonly quorumSize?: number | undefined },
@@ -100,12 +102,14 @@ export function quorumElection(
   })
 }
 
-/** The node that a Raft group has elected, by its URL: one for all namespaces. */
+/**
+ * Uses the leader of a Raft group, identified by its node's URL, as the leader of all namespaces.
+ */
 export function raftElection(
   group: RaftGroup,
   { leaderWaitMs }?: { readonly leaderWaitMs?: number },
 ): LeaderElection
-/** The same, where the option may be `undefined`. */
+/** This overload also accepts `undefined` for `leaderWaitMs`. */
 export function raftElection(
   group: RaftGroup,
   options?: { readonly leaderWaitMs?: number | undefined },
@@ -135,7 +139,7 @@ export function raftElection(
   }
 }
 
-/** Remembers who leads which namespace, and elects where nobody does. */
+/** Tracks the leader of each namespace, and starts an election for a namespace that has none. */
 export function namespaceLeaders(election: LeaderElection) {
   const asked = new Set<string>()
   return {
@@ -143,7 +147,7 @@ export function namespaceLeaders(election: LeaderElection) {
       asked.add(namespace)
       return election.currentLeader(namespace) ?? election.electLeader(namespace)
     },
-    /** Of all namespaces that were asked for, and have a leader. */
+    /** Returns the leaders of all namespaces that have been queried and currently have one. */
     all(): ReadonlyMap<string, string> {
       return new Map(
         [...asked]

@@ -1,10 +1,10 @@
 /**
- * Why a member can not lead, or not even start. What programs catch is in
- * wire/systems/coordination-errors.ts.
+ * The errors of a member that cannot act as leader or cannot start. The errors that applications
+ * catch are in wire/systems/coordination-errors.ts.
  */
 import { MpregError } from '../../wire/index.ts'
 
-/** Another member leads. */
+/** This member is not the leader. */
 export class NotLeaderError extends MpregError {
   override readonly name: string = 'NotLeaderError'
   readonly code: string = 'not_leader'
@@ -17,14 +17,15 @@ export class NotLeaderError extends MpregError {
 }
 
 /**
- * Another leader took over before a majority had the change. It was not made, and never will be.
+ * Another leader took over before a majority had stored the change. The change was not applied and
+ * never will be.
  */
 export class SupersededError extends NotLeaderError {
   override readonly name = 'SupersededError'
   override readonly code = 'superseded'
 }
 
-/** The node of the program has stopped. Another attempt is of no use. */
+/** The application's node has stopped, so retrying is pointless. */
 export class NodeStoppedError extends MpregError {
   override readonly name = 'NodeStoppedError'
   readonly code = 'node_stopped'
@@ -34,15 +35,15 @@ export class NodeStoppedError extends MpregError {
   }
 }
 
-/** JSON can not carry a command, or it is too large. Nothing was changed. */
+/** A command is too large or cannot be represented as JSON. Nothing was changed. */
 export class RaftCommandError extends MpregError {
   override readonly name = 'RaftCommandError'
   readonly code = 'invalid_raft_command'
 }
 
 /**
- * The stored state of a member makes no sense. It does not start: with a wrong vote or a gap in its
- * log it would harm the others.
+ * A member's stored state is corrupt. The member refuses to start, because a wrong vote or a gap in
+ * its log could harm the other members.
  */
 export class DamagedMemberError extends MpregError {
   override readonly name = 'DamagedMemberError'
@@ -59,12 +60,15 @@ export class DamagedMemberError extends MpregError {
   }
 }
 
-/** @param storage what has to be removed */
+/**
+ * Returns the instructions for repairing a member whose state is corrupt.
+ * @param storage A description of what the operator must remove.
+ */
 export function damageAdvice(damage: string, storage: string): string {
   return `the stored state of the coordination group is damaged: ${damage}. Remove ${storage}, start the node, and run: mpreg raft replace NODE`
 }
 
-/** The settings of a node do not let it have a member. */
+/** The node's settings do not allow it to run a member. */
 export class CoordinationSetupError extends MpregError {
   override readonly name = 'CoordinationSetupError'
   readonly code = 'coordination_setup'

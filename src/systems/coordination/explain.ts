@@ -1,11 +1,13 @@
-/** Who holds a lock and who waits for it; who leads, and since when. */
+/**
+ * Explains who holds a lock and who is waiting for it, and which node is the leader and since when.
+ */
 import type { Explanation } from '../../telemetry/index.ts'
 import type { Lock } from './locks/locks.ts'
 
 export interface ExplainedLeader {
   readonly node: string | null
   readonly term: number
-  /** Unix seconds. */
+  /** When this node learned of the change, in Unix seconds. */
   readonly at: number
 }
 

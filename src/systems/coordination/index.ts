@@ -1,8 +1,8 @@
 /**
- * coordination: consensus by Raft. Start at raft/member.ts, one member as a state machine;
- * raft/group.ts runs it. The coordination group (system.ts) has locks, leaders and shared settings.
- * default-group/ runs the state machines of programs, together with members of the Python
- * implementation.
+ * The coordination system provides consensus through Raft. Start reading at raft/member.ts, which
+ * is one member as a state machine, and raft/group.ts, which runs it. The coordination group
+ * (system.ts) provides locks, leader election and shared settings. default-group/ runs
+ * applications' state machines, together with Python members.
  */
 export type {
   NodeRaft,

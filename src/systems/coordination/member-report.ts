@@ -1,14 +1,11 @@
-/**
- * What people see of this node's member: `mpreg raft status`, the dashboard, metrics, and the facts
- * of the doctor.
- */
+/** Reports on this node's member for `mpreg raft status`, the dashboard, metrics and the doctor. */
 import type { SystemHost, SystemTableRow } from '../contract/index.ts'
 import type { CoordinationMember } from './coordination-member.ts'
 import { lockRows, settingRows } from './page.ts'
 import { nodeOf } from './raft/bootstrap.ts'
 import type { OtherMembers } from './requests/other-members.ts'
 
-/** How long a leader may take to add what it knows to the status of another member. */
+/** How long to wait for the leader's additions to another member's status. */
 const STATUS_MS = 2_000
 /** Elections within this time are counted for the doctor. */
 const ELECTIONS_WITHIN_SECONDS = 3_600
@@ -24,7 +21,7 @@ export class MemberReport {
     this.#others = others
   }
 
-  /** As far as this node knows. */
+  /** Returns the status of the group as far as this node knows it. */
   status() {
     const { group, leader = null, node, stoppedBecause, term, waitsBecause } = this.#member
     const role = group?.member.role ?? 'waits for all members'
@@ -43,8 +40,8 @@ export class MemberReport {
   }
 
   /**
-   * With what only the leader knows: how far the others are.
-   * @param isOwn without that
+   * Returns the status including the other members' progress, which only the leader knows.
+   * @param isOwn If true, returns only this node's own view without asking the leader.
    */
   async sharedStatus(isOwn: boolean) {
     const own = this.status()
@@ -58,7 +55,7 @@ export class MemberReport {
       )) as typeof own
       return led.role === 'leader' ? { ...own, members: led.members, missing: led.missing } : own
     } catch {
-      // A leader of an older version, or one that has just ended.
+      // The leader runs an older version or has just stopped.
       return own
     }
   }
@@ -66,7 +63,7 @@ export class MemberReport {
   rows(type: string): readonly SystemTableRow[] {
     const { group, machine } = this.#member
     if (type === 'coordination_members') return [this.#row()]
-    // Other members may be behind.
+    // Only the leader reports locks and settings, because other members may be behind.
     if (group?.member.role !== 'leader') return []
     return type === 'locks' ? lockRows(machine.locks.all()) : settingRows(machine.keyValues.all())
   }
@@ -80,12 +77,15 @@ export class MemberReport {
       appliedIndex: group?.appliedIndex ?? 0,
       keys: machine.keyValues.size,
       leaderChanges: leaders.filter(({ node }) => node !== null).length,
-      /** Undefined: the group has not begun. */
+      /** Undefined until the group has started. */
       counts: group?.member.counts,
     }
   }
 
-  /** @param isLeaving the node is being taken out of service */
+  /**
+   * Returns the facts for the doctor.
+   * @param isLeaving Whether the node is being taken out of service.
+   */
   facts(isLeaving: boolean) {
     const { env, settings } = this.#host
     const { diskMs, hasOlderLog, leader, leaders, lostStorage, nodes } = this.#member
@@ -125,7 +125,7 @@ export class MemberReport {
       return {
         node: nodeOf(name),
         votes: members.voters.includes(name),
-        // Only the leader knows these.
+        // Only the leader knows `match_index` and `silent_seconds`.
         match_index: leadership && (name === id ? log?.lastIndex : leadership.matchIndexOf(name)),
         silent_seconds: contactMs === undefined ? undefined : (nowMs - contactMs) / 1000,
       }

@@ -1,4 +1,4 @@
-/** The numbers of a coordination group's member. */
+/** The metrics of a member of the coordination group. */
 import { counter, gauge, type MetricSection, metricTable } from '../../telemetry/index.ts'
 import type { MemberReport } from './member-report.ts'
 import { countMetrics } from './raft/count-metrics.ts'
@@ -7,7 +7,7 @@ export type RaftSnapshot = ReturnType<MemberReport['snapshot']>
 
 const member = (group: RaftSnapshot | undefined) => group
 
-/** Undefined: the node is no member of a group. */
+/** The snapshot is undefined if the node is not a member of a group. */
 export const raftMetrics: readonly MetricSection<RaftSnapshot | undefined>[] = [
   {
     title: 'Coordination',

@@ -1,6 +1,6 @@
 /**
- * What the dashboard shows of the coordination group. Of shared settings it shows how many there
- * are, and never what they say.
+ * The dashboard page of the coordination group. It shows how many shared settings there are, but
+ * never their values.
  */
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import type { KeyValue } from './key-values/key-value-table.ts'
@@ -62,7 +62,7 @@ export const coordinationPage: SystemPage = {
   ],
 }
 
-/** Rows of one table. */
+/** The maximum number of rows in one table. */
 const SHOWN_MAX = 500
 
 export function lockRows(locks: Iterable<Lock>): SystemTableRow[] {
@@ -83,7 +83,7 @@ export function lockRows(locks: Iterable<Lock>): SystemTableRow[] {
   return rows
 }
 
-/** Keys that begin alike, up to their first slash, are one row. */
+/** Returns one row for each group of keys that are the same up to their first slash. */
 export function settingRows(values: Iterable<KeyValue>): SystemTableRow[] {
   const groups = new Map<string, { keys: number; characters: number; changed: number }>()
   for (const { key, revision, value } of values) {

@@ -1,6 +1,6 @@
 /**
- * The coordination system of a node that has a member of the group. Other nodes do not load this
- * file.
+ * Assembles the coordination system of a node that is a member of the group. Other nodes do not
+ * load this file.
  */
 import { type Coordination, comparableNodeUrl, createCoordination } from '../../base/index.ts'
 import { type Call, forNodes } from '../../rpc/index.ts'
@@ -30,7 +30,7 @@ export function createRunningCoordination(host: SystemHost): System<Coordination
   const member = new CoordinationMember(host, others)
   const report = new MemberReport(host, member, others)
   const ask = createLeaderClient(env, member, others)
-  // Without rules everybody may do all.
+  // If no rules are configured, every caller may do everything.
   const { coordinationRights: rules } = settings
   const rights = rules.length === 0 ? undefined : new Rights(rules)
   const context = new FunctionContext(ask, env.random, settings.clusterId, rights)
@@ -91,7 +91,7 @@ export function createRunningCoordination(host: SystemHost): System<Coordination
   }
 }
 
-/** Functions that only other members call. */
+/** Returns the RPC functions that only other members call. */
 function memberFunctions(member: CoordinationMember, others: OtherMembers) {
   const atLeader = async (call: Call, text: string): Promise<LeaderAnswer> => {
     try {

@@ -1,4 +1,7 @@
-/** What the log of a coordination group says, applied in its order: the same on every member. */
+/**
+ * The commands in the coordination group's log. Applying them in order gives the same state on
+ * every member.
+ */
 
 import {
   type KeyCondition,
@@ -20,15 +23,15 @@ export type Command =
       'token'
     >)
   | { readonly op: 'release'; readonly name: string; readonly holder: string }
-  /** A backup is restored whose revisions ended there. */
+  /** Raises the revision when a backup is restored. `above` is the backup's last revision. */
   | { readonly op: 'raise'; readonly above: number }
 
 export type CommandTo<Op extends Command['op']> = Extract<Command, { op: Op }>
 
-/** What the command has led to, for the member that submitted it. */
+/** The outcome of a command, which is returned to the member that submitted it. */
 export type Result =
   | { readonly revision: number }
-  /** The present revision of a key that had another one than expected. */
+  /** A condition failed. `refused` holds the key and its actual revision. */
   | { readonly refused: KeyCondition }
   | { readonly full: true }
   | { readonly place: LockPlace }
@@ -39,7 +42,10 @@ export interface TouchedPlace {
   readonly holder: string
 }
 
-/** More than any group gives in years, and less than a thousandth of the numbers that there are. */
+/**
+ * The size of a revision jump. It is more than any group issues in years, and less than a
+ * thousandth of the range of safe integers.
+ */
 const RAISED_BY = 1e12
 
 interface SavedState {
@@ -50,19 +56,22 @@ interface SavedState {
   readonly olderResults: readonly [string, Result][]
 }
 
-/** At least as many of the latest writes may be repeated after their answer was lost. */
+/**
+ * The results of at least this many recent writes are remembered, so that a write can be retried
+ * after its answer was lost.
+ */
 const RESULTS_MAX = 10_000
 
 export class CoordinationMachine {
   keyValues = new KeyValueTable()
   locks = new Locks()
-  /** Counts all commands that were applied. */
+  /** The current revision, which increases with every applied command. */
   revision = 0
   #results = new Map<string, Result>()
   #olderResults = new Map<string, Result>()
   #touched: TouchedPlace[] = []
 
-  /** Places of locks that were taken, granted or given up since the last call. */
+  /** Returns the lock places that were requested, granted or released since the last call. */
   takeTouched(): readonly TouchedPlace[] {
     const touched = this.#touched
     if (touched.length > 0) this.#touched = []
@@ -70,13 +79,14 @@ export class CoordinationMachine {
   }
 
   /**
-   * @param text a list of commands
-   * @param index of its entry
-   * @returns what each has led to
+   * Applies a log entry.
+   * @param text The entry's list of commands, as JSON text.
+   * @param index The entry's log index.
+   * @returns The outcome of each command.
    */
   apply(text: string, index: number): readonly Result[] {
     const commands = commandsOf(text)
-    // Where an entry was one command, its revision was the index.
+    // In old logs an entry is a single command, whose revision is the entry's index.
     if (!text.startsWith('[')) this.revision = Math.max(this.revision, index - 1)
     return commands.map((command) => this.#run(command, ++this.revision))
   }
@@ -108,7 +118,10 @@ export class CoordinationMachine {
     }
   }
 
-  /** Revisions and tokens go on far above those that others may have given after this one. */
+  /**
+   * Moves revisions and fencing tokens far above any that other members may have issued after
+   * `above`.
+   */
   raise(above: number): void {
     this.revision = above + RAISED_BY
   }
@@ -124,7 +137,7 @@ export class CoordinationMachine {
     return JSON.stringify(state)
   }
 
-  /** @param text undefined: nothing was ever saved */
+  /** @param text The saved state, or undefined if none was ever saved. */
   restore(text: string | undefined): void {
     const { locks, olderResults, results, revision, values } =
       text === undefined ? EMPTY : (JSON.parse(text) as SavedState)
@@ -136,17 +149,21 @@ export class CoordinationMachine {
     this.#olderResults = new Map(olderResults)
   }
 
-  /** What a write has led to, if that was lately. */
+  /** Returns the outcome of a write, if it is recent enough to be remembered. */
   resultOf(id: string): Result | undefined {
     return this.#results.get(id) ?? this.#olderResults.get(id)
   }
 
-  /** A client repeats a write whose answer it did not get: it counts once. */
+  /**
+   * Runs a write only once per id, because a client retries a write whose answer it did not
+   * receive.
+   */
   #once(id: string, run: () => Result): Result {
     const known = this.#results.get(id) ?? this.#olderResults.get(id)
     if (known !== undefined) return known
     const result = run()
-    // In two generations: taking the oldest out of one map again and again gets slow.
+    // Results are kept in two generations, because repeatedly deleting the oldest key of a single
+    // map becomes slow.
     if (this.#results.size === RESULTS_MAX) {
       this.#olderResults = this.#results
       this.#results = new Map()
@@ -158,7 +175,10 @@ export class CoordinationMachine {
 
 const EMPTY: SavedState = { revision: 0, values: [], locks: [], results: [], olderResults: [] }
 
-/** Of an entry: a list. In logs written before 0.2.0 it can be a single one. */
+/**
+ * Parses the list of commands in an entry. In logs written before 0.2.0, an entry can be a single
+ * command.
+ */
 export function commandsOf(text: string): readonly Command[] {
   const commands = JSON.parse(text) as readonly Command[]
   return Array.isArray(commands) ? commands : [commands as unknown as Command]

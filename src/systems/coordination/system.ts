@@ -1,6 +1,7 @@
 /**
- * Locks, leaders and shared settings as a system of a node. Start at raft/member.ts for Raft, and
- * at requests/leader-service.ts for what the leader does for programs.
+ * Defines the system that provides locks, leader election and shared settings. Start reading at
+ * raft/member.ts for Raft, and at requests/leader-service.ts for what the leader does for
+ * applications.
  */
 import type { Coordination } from '../../base/index.ts'
 import type { SystemDefinition } from '../contract/index.ts'

@@ -1,12 +1,15 @@
 /**
- * Access control: decides before a connection exists whether it may be made.
+ * Access control decides during the handshake whether a connection is allowed.
  *
- * There are two independent checks. *Origin*: a page from anywhere can open a WebSocket to a node
- * on the visitor's machine or network, so browsers are admitted only from loopback pages and from
- * origins that the operator lists; programs send no `Origin` and pass. *Credential*: when tokens,
- * keys or client certificates are configured, one of them must be presented. A verified client
- * certificate counts as well as a token. The credential also decides whether the other side may be
- * a node, see {@link RemoteIdentity.role}.
+ * There are two independent checks. The first is the *origin*. Any website can open a WebSocket to
+ * a node on the visitor's machine or network, so browsers are admitted only from loopback origins
+ * and from origins that the operator lists. Other clients send no `Origin` header and pass this
+ * check.
+ *
+ * The second is the *credential*. If tokens, keys or client certificates are configured, a
+ * connection must present one of them. A verified client certificate is as good as a token. The
+ * credential also determines whether the remote side may act as a node (see
+ * {@link RemoteIdentity.role}).
  *
  * ```ts
  * const access = createAccess(env, { tokenFile: '/etc/mpreg/tokens',
@@ -14,8 +17,8 @@
  * await network.listen({ protocol: 'ws', host: '0.0.0.0', port: 10000, access }, accept)
  * ```
  *
- * Secrets are compared as digests, in constant time, with all entries; they are stored nowhere else
- * and never logged.
+ * A presented secret is compared with every entry, as a digest and in constant time. Secrets are
+ * stored nowhere else and are never logged.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -28,8 +31,8 @@ import { AccessSettingsError, parseTokenFile } from './token-file.ts'
 
 export interface AccessOptions {
   /**
-   * Origins of browser pages that are admitted besides loopback pages, as `https://host[:port]`;
-   * `*` admits every page.
+   * The browser origins that are admitted in addition to loopback origins, in the form
+   * `https://host[:port]`. `*` admits every origin.
    */
   readonly allowedOrigins?: readonly string[]
   /** Bearer tokens by name. If any credential is configured, every connection must present one. */
@@ -37,29 +40,30 @@ export interface AccessOptions {
   /** Keys for the `X-API-Key` header, by name. */
   readonly apiKeys?: Readonly<Record<string, string>>
   /**
-   * File with one `name:token` a line (`#` starts a comment). Changes take effect without restart;
-   * a file in use may become empty.
+   * The path of a file with one `name:token` entry per line, in which `#` starts a comment. Changes
+   * take effect without a restart, and the file may be emptied while it is in use.
    */
   readonly tokenFile?: string
   /**
-   * The same for nodes. Without any of these, the other credentials admit nodes too, except those
-   * of {@link clientSecrets}.
+   * The tokens and API keys for other nodes, by name. If there are none, the other credentials
+   * admit nodes too, except those in {@link clientSecrets}.
    */
   readonly peerTokens?: Readonly<Record<string, string>>
   readonly peerApiKeys?: Readonly<Record<string, string>>
-  /** Tokens and keys that admit clients only, whatever else is set. */
+  /** Tokens and keys that admit only clients, never nodes, regardless of the other options. */
   readonly clientSecrets?: readonly string[]
-  /** The same by the names of tokens, keys and certificates. */
+  /** The names of tokens, keys and certificates that admit only clients, never nodes. */
   readonly clientNames?: readonly string[]
   /**
-   * Whose signed token it is, or why it is not accepted. Undefined: it is none that is known here.
+   * Verifies a signed token. Resolves with the identity of its holder, with the reason for
+   * rejecting it, or with undefined if it is not a signed token known to this node.
    */
   readonly readSigned?: (
     token: string,
   ) => Promise<RemoteIdentity | Pick<AccessRefused, 'reason'> | undefined>
   /** Called for every connection that is refused. */
   readonly onRefused?: (refused: AccessRefused, request: AccessRequest) => void
-  /** Accept nothing but a verified client certificate. */
+  /** If true, a verified client certificate is the only accepted credential. */
   readonly requireClientCertificate?: boolean
   /** Addresses and CIDR ranges of the reverse proxies whose headers are believed. */
   readonly trustedProxies?: readonly string[]
@@ -68,7 +72,7 @@ export interface AccessOptions {
 export interface AccessSnapshot {
   readonly credentialsRequired: boolean
   readonly allowedOrigins: readonly string[]
-  /** Names only. */
+  /** The names of the tokens. The secrets are never included. */
   readonly tokens: readonly string[]
   readonly apiKeys: readonly string[]
   readonly admitted: number
@@ -78,11 +82,14 @@ export interface AccessSnapshot {
 
 export interface Access extends AccessPolicy {
   readonly credentialsRequired: boolean
-  /** Whose token or key is shown, of those for clients; signed ones are not among them. */
+  /**
+   * Returns the identity for the client token or API key in the headers. It does not check peer
+   * credentials or signed tokens.
+   */
   holderOf(headers: AccessRequest['headers']): RemoteIdentity | undefined
   /**
-   * Reads the token file now. True when its entries are in use; false when it is unusable and the
-   * old ones stay.
+   * Reloads the token file now. Resolves with true if its entries are in use, or with false if the
+   * file is unusable and the old entries are kept.
    */
   reload(): Promise<boolean>
   snapshot(): AccessSnapshot
@@ -90,27 +97,30 @@ export interface Access extends AccessPolicy {
   close(): void
 }
 
-/** How often the token file is read again, ms: a revoked token is locked out within this time. */
+/** How often the token file is reloaded, in ms. A revoked token stops working within this time. */
 const TOKEN_FILE_POLL_MS = 5_000
 
-/** The form of a signed token (RFC 7519), whoever signed it. */
+/**
+ * Matches anything that has the form of a signed token (a JWT, RFC 7519), regardless of who signed
+ * it.
+ */
 const SIGNED = /^eyJ[\w-]+\.[\w-]+\.[\w-]+$/
 
 const ANONYMOUS: RemoteIdentity = Object.freeze({ method: 'none' })
 const REFUSED_ORIGIN: AccessRefused = { status: 403, reason: 'Origin not allowed' }
-/** Of whoever shows no credential, or none that is known here. */
+/** The refusal for a request with a missing or unknown credential. */
 export const REFUSED_CREDENTIAL: AccessRefused = { status: 401, reason: 'Credential required' }
 
 /**
- * The policy of a listener without one of its own: browsers from loopback pages only, no
- * credential.
+ * The default policy of a listener. It requires no credential and admits browsers only from
+ * loopback origins.
  */
 export const DEFAULT_ACCESS: AccessPolicy = {
   credentialsRequired: false,
   check: (request) => (originAllowed(request.headers.origin, []) ? ANONYMOUS : REFUSED_ORIGIN),
 }
 
-/** @throws AccessSettingsError when the token file can not be read or an entry is malformed. */
+/** @throws {AccessSettingsError} If the token file cannot be read or an entry is malformed. */
 export function createAccess(env: Env, options: AccessOptions): Access {
   return new AccessList(env, options)
 }
@@ -126,11 +136,14 @@ class AccessList implements Access {
   readonly #clientSecrets: readonly Buffer[]
   readonly #clientNames: ReadonlySet<string>
   readonly #apiKeys: readonly Credential[]
-  /** Of the settings and the token file. */
+  /** The tokens from both the settings and the token file. */
   #tokens: readonly Credential[]
-  /** What the token file had when it was read last. */
+  /** The content of the token file when it was last loaded. */
   #fileText: string
-  /** The fault found at the last check of the file: logged once, not every few seconds. */
+  /**
+   * The error from the last check of the token file. It is kept so that the error is logged once
+   * instead of every few seconds.
+   */
   #fileFault = ''
   readonly #stopWatching: () => void
   #admitted = 0
@@ -150,7 +163,8 @@ class AccessList implements Access {
     this.#apiKeys = credentials('api-key', Object.entries(apiKeys), this.#roleOf)
     this.#fileText = tokenFile === undefined ? '' : readTokenFile(tokenFile)
     this.#tokens = this.#tokensWith(this.#fileText)
-    // A token file requires tokens even while it is empty: emptying it must not open the door.
+    // A configured token file makes credentials mandatory even while it is empty, so that emptying
+    // the file does not disable authentication.
     this.credentialsRequired =
       options.requireClientCertificate === true ||
       this.#hasPeerCredentials ||
@@ -173,7 +187,7 @@ class AccessList implements Access {
     if (readSigned === undefined || needsCertificate) return undefined
     const { headers, path } = request
     const token = bearerOf(headers.authorization) ?? queryToken(path)
-    // A fixed token may have this form too.
+    // A static token may look like a signed one, so the static tokens are checked first.
     if (token === undefined || !SIGNED.test(token) || lookUp(this.#tokens, token) !== undefined)
       return undefined
     return readSigned(token).then(
@@ -237,7 +251,10 @@ class AccessList implements Access {
     return this.#peerTokens.length + this.#peerApiKeys.length > 0
   }
 
-  /** Undefined: nothing tells clients from nodes. */
+  /**
+   * Returns 'client' if the credential admits only clients, or undefined if the configuration does
+   * not restrict its role.
+   */
   readonly #roleOf = (digest: Buffer, name: string): 'client' | undefined => {
     const isOfClient =
       this.#hasPeerCredentials ||
@@ -253,8 +270,8 @@ class AccessList implements Access {
   }
 
   /**
-   * Counts what becomes of a request.
-   * @param identify called if its origin is admitted
+   * Admits or refuses a request, and counts the outcome.
+   * @param identify Checks the credential. It is called only if the origin is allowed.
    */
   #decide(
     request: AccessRequest,
@@ -272,7 +289,7 @@ class AccessList implements Access {
     return answer
   }
 
-  /** Undefined: no valid credential was shown. */
+  /** Returns the identity of the remote side, or undefined if it presented no valid credential. */
   #identify(request: AccessRequest): RemoteIdentity | undefined {
     const token = bearerOf(request.headers.authorization)
     const apiKey = request.headers['x-api-key']?.trim()
@@ -298,8 +315,9 @@ class AccessList implements Access {
 }
 
 /**
- * True for a missing `Origin` (not a browser), a loopback page of any port, or a listed origin.
- * `null` (a sandboxed frame or local file) names no origin and is refused.
+ * Returns true for a missing `Origin` header (the client is not a browser), a loopback origin on
+ * any port, or a listed origin. The origin `null`, which sandboxed frames and local files send, is
+ * refused.
  */
 export function originAllowed(origin: string | undefined, allowed: readonly string[]): boolean {
   if (origin === undefined || allowed.includes('*')) return true
@@ -344,8 +362,10 @@ function credentials(
 }
 
 /**
- * Compares every entry in any case, so that the time this takes reveals nothing.
- * @param secret as shown. Some clients send a header as Latin-1, others as UTF-8: both are tried
+ * Finds the identity for a secret. It always compares every entry, so that the timing reveals
+ * nothing.
+ * @param secret The secret as presented. Some clients encode headers as Latin-1 and others as
+ *   UTF-8, so both are tried.
  */
 function lookUp(
   entries: readonly Credential[],
@@ -373,7 +393,10 @@ function bearerOf(header: string | undefined): string | undefined {
   return header === undefined ? undefined : /^bearer\s+(\S.*)$/i.exec(header)?.[1]?.trimEnd()
 }
 
-/** Browsers can not set headers on a WebSocket; RFC 6750 §2.3 names the parameter. */
+/**
+ * Reads the token from the `access_token` query parameter (RFC 6750 §2.3), which browsers use
+ * because they cannot set headers on a WebSocket.
+ */
 function queryToken(path: string): string | undefined {
   const query = path.indexOf('?')
   return query < 0
@@ -397,7 +420,7 @@ function reasonOf(error: unknown): string {
 
 const PHRASES = { 401: 'Unauthorized', 403: 'Forbidden', 503: 'Service Unavailable' } as const
 
-/** The whole HTTP answer to a refused upgrade. */
+/** Returns the complete HTTP response for a refused upgrade. */
 export function refusalResponse(status: AccessRefused['status'], reason: string): string {
   const phrase = PHRASES[status]
   const challenge = status === 401 ? 'WWW-Authenticate: Bearer realm="mpreg"\r\n' : ''

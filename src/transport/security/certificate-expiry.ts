@@ -1,19 +1,22 @@
 /**
- * Reminds an operator to renew the certificate of a listener: nobody can connect once it has
- * expired, and the node itself notices nothing.
+ * Reminds the operator to renew a listener's certificate. Once it has expired, all connection
+ * attempts fail, and the node would not notice that by itself.
  */
 import { X509Certificate } from 'node:crypto'
 import type { TransportContext } from '../context.ts'
 
 const DAY_MS = 86_400_000
-/** Before the end; each is logged once. Renewal tools replace certificates weeks before. */
+/**
+ * The times before expiry at which a notice is logged, once each. Renewal tools replace
+ * certificates weeks earlier than this.
+ */
 const NOTICES_MS = [7 * DAY_MS, DAY_MS, 0]
 
 export class CertificateExpiry {
   readonly #context: TransportContext
   readonly #file: string
   #endMs = Number.POSITIVE_INFINITY
-  /** How many of the notices are behind. */
+  /** The number of notices that have already come due. */
   #given = 0
 
   constructor(context: TransportContext, file: string) {
@@ -21,7 +24,10 @@ export class CertificateExpiry {
     this.#file = file
   }
 
-  /** @param chain in PEM, from now on in use; the certificate of the node comes first */
+  /**
+   * @param chain The PEM certificate chain that is in use from now on, with the node's own
+   *   certificate first.
+   */
   follow(chain: string): void {
     const endMs = Date.parse(new X509Certificate(chain).validTo)
     if (endMs !== this.#endMs) this.#given = 0

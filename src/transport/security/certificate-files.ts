@@ -1,7 +1,7 @@
 /**
- * Reads files of certificates and keys: PEM in any text encoding, or DER. Unusable content is
- * refused by name: if it were skipped, the gap would show only when a connection fails, or when one
- * succeeds that should not.
+ * Reads certificate and key files, either PEM in any supported text encoding or DER. Unusable
+ * content causes an error that names the file. If it were skipped, the problem would show only when
+ * a connection fails, or when one succeeds that should not.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -9,7 +9,7 @@ import { FileError, readTextFile } from '../../files/index.ts'
 import { CertificateError, firstLine } from '../errors.ts'
 import type { TlsOptions } from '../transport.ts'
 
-/** The content as PEM. */
+/** The contents of the TLS files, in PEM format. */
 export interface TlsMaterial {
   readonly cert?: string
   readonly key?: string
@@ -18,18 +18,22 @@ export interface TlsMaterial {
 
 export interface ReadOptions {
   /**
-   * Refuse certificates that are not valid now: otherwise a dialer would refuse them later,
-   * connection by connection.
+   * If true, certificates that are not currently valid are rejected. Otherwise dialers would reject
+   * them later, on every connection.
    */
   readonly isValidNow?: boolean
 }
 
-/** @throws CertificateError naming the file and what is wrong with it */
+/**
+ * Reads and checks the TLS files. Rejects with a CertificateError that names the file and what is
+ * wrong with it.
+ */
 export async function readTlsFiles(
   { caFile, certFile, keyFile = certFile }: TlsOptions,
   options: ReadOptions = {},
 ): Promise<TlsMaterial> {
-  // One after another: of several wrong files the same one is reported each time.
+  // The files are read one after another, so that the same one is reported each time if several are
+  // invalid.
   const chain = certFile === undefined ? undefined : await readCertificates(certFile, 'certificate')
   const key = keyFile === undefined ? undefined : await readKey(keyFile)
   const authorities = caFile === undefined ? undefined : await readCertificates(caFile, 'CA')
@@ -38,8 +42,8 @@ export async function readTlsFiles(
   if (options.isValidNow === true) {
     const [own] = chain ?? []
     if (own !== undefined) checkDates(own, certFile as string)
-    // A bundle may contain some expired certificates; one without any valid certificate is a
-    // mistake.
+    // A CA bundle may contain some expired certificates, but a bundle in which all have expired is
+    // a mistake.
     const [authority] = authorities ?? []
     if (authority !== undefined && authorities?.every(hasEnded) === true)
       checkDates(authority, caFile as string)

@@ -1,16 +1,20 @@
 /**
- * How a token or key is shown in the handshake. Whatever text the settings accept admits its
- * holder, and a line end or blanks around it, as files and variables have them, do not matter.
+ * Puts a token or API key into the handshake. Any secret that the settings accept must work here.
+ * Surrounding whitespace and line endings, which files and environment variables often add, are
+ * ignored.
  */
 import type { DialOptions } from '../transport.ts'
 
-/** Characters that headers carry unchanged and every release of a node reads there as one token. */
+/**
+ * Matches a token whose characters pass through a header unchanged, and which every release of the
+ * node parses as a single token.
+ */
 const ONE_WORD = /^[\u0021-\u007e\u00a1-\u00ff]*$/
 const BEYOND_LATIN1 = /[\u0100-\uffff]/
 
 /**
- * Headers for a dial. A token that they can not carry is added to the query of `url` (RFC 6750
- * §2.3).
+ * Returns the credential headers for a dial. A token that cannot be sent in a header is added to
+ * the query string of `url` instead (RFC 6750 §2.3).
  */
 export function showSecrets(
   { apiKey, authToken }: Pick<DialOptions, 'apiKey' | 'authToken'>,
@@ -24,7 +28,10 @@ export function showSecrets(
   return headers
 }
 
-/** Headers have one byte a character: a text with others travels as the bytes of its UTF-8. */
+/**
+ * Headers carry one byte per character, so a string with characters beyond Latin-1 is sent as its
+ * UTF-8 bytes.
+ */
 function headerText(text: string): string {
   return BEYOND_LATIN1.test(text) ? Buffer.from(text, 'utf8').toString('latin1') : text
 }

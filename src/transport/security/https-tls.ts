@@ -1,4 +1,6 @@
-/** TLS for a web server beside the fabric, with the certificate of the node. */
+/**
+ * The TLS setup for an HTTPS server that runs alongside the fabric and uses the node's certificate.
+ */
 import type { Server } from 'node:tls'
 import type { Cancel, Env } from '../../base/index.ts'
 import { createTransportContext } from '../context.ts'
@@ -8,15 +10,16 @@ import { loadServerTls, type ServerTlsOptions, TLS_VERSION_MIN, watchCertificate
 export interface HttpsTls {
   readonly options: ServerTlsOptions
   /**
-   * Replaces the certificate of the running server when its files change.
-   * @returns how to stop
+   * Replaces the certificate of the running server whenever its files change.
+   * @returns A function that stops watching the files.
    */
   follow(server: Server): Cancel
 }
 
 /**
- * Clients may show a certificate where `caFile` says who signs them; none has to.
- * @throws CertificateError (by way of the promise)
+ * Loads the TLS setup for an HTTPS server. If `caFile` is set, clients may present a certificate
+ * signed by that CA, but they do not have to. Rejects with CertificateError if the files are
+ * unusable.
  */
 export async function loadHttpsTls(env: Env, files: TlsOptions): Promise<HttpsTls> {
   const options = await loadServerTls('https', files)

@@ -1,6 +1,6 @@
 /**
- * When the certificate ends that a node shows to others: of its file, and of a renewed one from the
- * moment it is used.
+ * Tracks the expiry time of the certificate that a node presents. After a renewal, it reports the
+ * new certificate as soon as that is in use.
  */
 import { X509Certificate } from 'node:crypto'
 import type { Cancel, Env } from '../../base/index.ts'
@@ -27,7 +27,10 @@ export class OwnCertificate {
     this.#cancel = timers.every(CERTIFICATE_POLL_MS, () => void this.#look())
   }
 
-  /** Unix seconds: of the one in the chain that ends first. Undefined: not read yet. */
+  /**
+   * The earliest expiry time in the certificate chain, in Unix seconds. It is undefined until the
+   * files have been read.
+   */
   get endsAt(): number | undefined {
     return this.#endsAt
   }
@@ -40,7 +43,8 @@ export class OwnCertificate {
     const state = await fingerprint(this.#files)
     if (state === this.#state) return
     try {
-      // Listeners and dials refuse files that do not fit, and go on with what they have.
+      // Listeners and dialers reject invalid files and keep their current certificate, so the same
+      // check applies here.
       const { cert = '' } = await readTlsFiles(this.#options, { isValidNow: true })
       const ends = cert
         .split(/(?=-----BEGIN)/)
@@ -49,7 +53,7 @@ export class OwnCertificate {
       this.#endsAt = Math.min(...ends)
       this.#state = state
     } catch {
-      // The listener logs why.
+      // The listener logs the reason, so the error is ignored here.
     }
   }
 }

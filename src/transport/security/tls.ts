@@ -1,16 +1,16 @@
 /**
- * TLS for listeners and dialers: turns files into options for `node:tls`.
+ * Converts certificate files into `node:tls` options for listeners and dialers.
  *
- * A secure scheme is never unencrypted: a listener without certificate refuses to start, and
- * `verify: false` disables the check of the other side, not encryption. Certificates of a running
- * listener are replaced when their files change; a broken replacement is logged and the old one
- * stays in use.
+ * A secure scheme is never unencrypted. A listener without a certificate refuses to start, and
+ * `verify: false` disables only the verification of the remote side, not encryption. A running
+ * listener reloads its certificates when their files change. If the new files are broken, it logs
+ * the error and keeps the old certificate.
  */
 
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
-// Imported as a whole: with a named import that an older Node.js lacks, loading would fail before a
-// message could name the required version.
+// The module is imported as a namespace. A named import that an older Node.js lacks would fail at
+// load time, before an error message could name the required version.
 import * as tls from 'node:tls'
 import {
   createSecureContext,
@@ -28,14 +28,14 @@ import { type ReadOptions, readTlsFiles, type TlsMaterial } from './certificate-
 export const TLS_VERSION_MIN = 'TLSv1.2'
 
 /**
- * How often the files of a listener are checked, ms. Renewal tools replace them days before the old
- * ones expire.
+ * How often a listener's certificate files are checked, in ms. Renewal tools replace them days
+ * before the old certificates expire.
  */
 export const CERTIFICATE_POLL_MS = 10_000
 
 /**
- * Reads and tests the files.
- * @throws CertificateError naming the file or the mismatch.
+ * Reads the files and checks that OpenSSL accepts them. Rejects with a CertificateError that names
+ * the file or the mismatch.
  */
 async function loadTlsMaterial(
   options: TlsOptions,
@@ -46,7 +46,9 @@ async function loadTlsMaterial(
   return material
 }
 
-/** @throws CertificateError for files that OpenSSL refuses, such as a key that is too short */
+/**
+ * @throws {CertificateError} If OpenSSL rejects the files, for example because a key is too short.
+ */
 function contextOf(
   contents: SecureContextOptions,
   { caFile, certFile }: TlsOptions,
@@ -62,16 +64,17 @@ function contextOf(
 }
 
 /**
- * For the start of a node: also rejects certificates that are not valid now.
- * @throws CertificateError
+ * Checks the TLS files when a node starts. Rejects with CertificateError if they are unusable or a
+ * certificate is not currently valid.
  */
 export async function proveTlsFiles(options: TlsOptions): Promise<void> {
-  // Most nodes have no files, and OpenSSL needs 4 ms for its first context.
+  // Skip the check for the many nodes without TLS files, because OpenSSL needs 4 ms to create its
+  // first context.
   if (Object.values(options).every((file) => file === undefined)) return
   await loadTlsMaterial(options, { isValidNow: true })
 }
 
-/** The types require a mutable list. */
+/** Copies the CA list, because the `node:tls` types require a mutable array. */
 function contextOptions({ ca, ...own }: TlsMaterial): SecureContextOptions {
   return { ...own, ...(ca && { ca: [...ca] }) }
 }
@@ -82,8 +85,8 @@ export type ServerTlsOptions = SecureContextOptions & {
 }
 
 /**
- * Options of a secure listener.
- * @throws CertificateError without certificate.
+ * Loads the TLS options for a secure listener. Rejects with CertificateError if no usable
+ * certificate is configured.
  */
 export async function loadServerTls(
   protocol: string,
@@ -115,8 +118,8 @@ export interface ClientTlsOptions {
 }
 
 /**
- * Options of a secure dialer. SNI is the URL's host; an address literal is not a name and sends
- * none.
+ * Loads the TLS options for a secure dialer. The URL's host is sent as the SNI name, unless it is
+ * an IP address.
  */
 export async function loadClientTls(
   host: string,
@@ -132,8 +135,8 @@ export async function loadClientTls(
 const NO_OPTIONS: TlsOptions = {}
 
 /**
- * Reading the hundreds of authorities of the system takes 25 ms, so a context is reused while the
- * files are unchanged.
+ * Caches client contexts for as long as their files are unchanged, because loading the system's
+ * hundreds of CA certificates takes 25 ms.
  */
 const clientContexts = new WeakMap<
   TlsOptions,
@@ -145,7 +148,7 @@ function clientContext(options: TlsOptions, material: TlsMaterial): SecureContex
   const known = clientContexts.get(options)
   if (known?.material === text) return known.context
   const { ca, ...own } = material
-  // Without the system's authorities here, the configured ones would replace them.
+  // Add the system's CAs explicitly, because the configured ones would otherwise replace them.
   const trusted = ca && { ca: [...tls.getCACertificates('default'), ...ca] }
   const context = contextOf({ ...own, ...trusted, minVersion: TLS_VERSION_MIN }, options)
   clientContexts.set(options, { material: text, context })
@@ -153,8 +156,9 @@ function clientContext(options: TlsOptions, material: TlsMaterial): SecureContex
 }
 
 /**
- * The name in the verified client certificate: its common name, else the first of its alternative
- * names, else its number; undefined without one.
+ * Returns the name in the verified client certificate: its common name, or else its first subject
+ * alternative name, or else its serial number. Returns undefined if there is no verified
+ * certificate.
  */
 export function clientCertificateName(socket: TLSSocket): string | undefined {
   if (!socket.authorized) return undefined
@@ -165,8 +169,9 @@ export function clientCertificateName(socket: TLSSocket): string | undefined {
 }
 
 /**
- * Node.js writes them as `DNS:a.example, URI:spiffe://b`, in JSON's quotes where a name has a comma
- * or the like.
+ * Returns the first subject alternative name. Node.js formats the names as `DNS:a.example,
+ * URI:spiffe://b`, and quotes a name as a JSON string if it contains a comma or a similar
+ * character.
  */
 function firstAlternative(names: string): string | undefined {
   const [, quoted, plain] = /^[^:]+:(?:("(?:[^"\\]|\\.)*")|([^,]*))/.exec(names) ?? []
@@ -174,8 +179,8 @@ function firstAlternative(names: string): string | undefined {
 }
 
 /**
- * Why a dial failed.
- * @param transport as it begins the message: `TCP`
+ * Builds an error that explains why a dial failed.
+ * @param transport The name of the transport, such as `TCP`, with which the message begins.
  */
 export function dialError(transport: string, url: string, error: Error): TransportConnectionError {
   const { code } = error as { readonly code?: unknown }
@@ -190,30 +195,38 @@ export function dialError(transport: string, url: string, error: Error): Transpo
   return new TransportConnectionError(message, { cause: error })
 }
 
-/** What codes of the operating system mean for somebody who wants to reach a node. */
+/**
+ * Explains what the operating system's error codes mean to a user who is trying to reach a node.
+ */
 const MEANINGS: ReadonlyMap<unknown, string> = new Map([
   ['ECONNREFUSED', 'nothing listens there'],
   ['ENOTFOUND', 'the host name is not known'],
   ['EAI_AGAIN', 'the name server does not answer'],
 ])
 
-/** The other side answered a TLS handshake with something else, as a listener without TLS does. */
+/**
+ * Returns whether the remote side answered a TLS handshake with something else, as a listener
+ * without TLS does.
+ */
 function speaksNoTls({ message }: Error): boolean {
   return /wrong version number|packet length too long|http request/i.test(message)
 }
 
-/** OpenSSL's verification results as Node spells them, and TLS alerts about our own certificate. */
+/**
+ * Matches the Node.js error codes for OpenSSL verification failures and for TLS alerts about our
+ * own certificate.
+ */
 const CERTIFICATE_CODES = /CERT|SIGNATURE|ISSUER|ERR_TLS|ERR_SSL|EPROTO/
 
 export interface CertificateReloader {
-  /** Checks the files now. True when new certificates are in use. */
+  /** Checks the files now. Resolves with true if the certificates were reloaded. */
   reload(): Promise<boolean>
   stop(): void
 }
 
 /**
- * Watches the files of a listener, applies new certificates, and warns before the one in use
- * expires. It polls, because renewal tools replace files behind links.
+ * Watches a listener's certificate files, applies new certificates, and warns before the current
+ * one expires. It polls, because renewal tools replace the files behind symbolic links.
  */
 export function watchCertificates(
   context: TransportContext,
@@ -225,15 +238,15 @@ export function watchCertificates(
     (file) => file !== undefined,
   )
   /**
-   * Of the files in use. Others are tried with each check: a certificate that is not valid yet soon
-   * is.
+   * The fingerprint of the files in use. Files with a different fingerprint are retried on every
+   * check, because a certificate that is not valid yet soon will be.
    */
   let used: string | undefined
   let complaint: string | undefined
   const expiry = new CertificateExpiry(context, String(options.certFile))
   /**
-   * Checks run one after another: a requested one must not get the result of one that began before
-   * the files changed.
+   * Checks run one after another, so that an explicit reload never gets the result of a check that
+   * began before the files changed.
    */
   let tail: Promise<unknown> = Promise.resolve()
 
@@ -241,8 +254,8 @@ export function watchCertificates(
     const state = await fingerprint(files)
     if (used === undefined) {
       used = state
-      // Those that the listener has just read. Whatever is wrong with them by now shows when they
-      // are loaded again.
+      // On the first check, these are the files that the listener has just read. Errors are ignored
+      // here and reported when the files are next loaded.
       const { cert } = await readTlsFiles(options).catch((): TlsMaterial => ({}))
       if (cert !== undefined) expiry.follow(cert)
     }

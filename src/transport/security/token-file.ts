@@ -1,7 +1,7 @@
-/** The file with the tokens that a listener admits. */
+/** Parses the file that lists the tokens that a listener accepts. */
 import { TransportError } from '../errors.ts'
 
-/** A token file or setting that can not be used. */
+/** Thrown when a token file or an access setting is invalid. */
 export class AccessSettingsError extends TransportError {
   constructor(message: string, options: ErrorOptions = {}) {
     super(message, { code: 'ACCESS_SETTINGS', ...options })
@@ -9,9 +9,9 @@ export class AccessSettingsError extends TransportError {
 }
 
 /**
- * `name:token` a line; behind a blank, `#` begins a comment. A token is one word, so blanks and
- * quotes around it are slips that would lock its owner out. Error messages give line numbers, never
- * contents.
+ * Parses one `name:token` entry per line. A `#` at the start of a line or after whitespace begins a
+ * comment. A token with whitespace in it or quotes around it is rejected, because such a mistake
+ * would lock its owner out. Error messages give line numbers, never the content.
  */
 export function parseTokenFile(text: string, file: string): [string, string][] {
   const entries: [string, string][] = []

@@ -1,18 +1,19 @@
 /**
- * Length-prefixed framing of the TCP transport: a pure machine over bytes, no I/O.
+ * The length-prefixed framing of the TCP transport, implemented as a pure state machine without
+ * I/O.
  *
  * ```
  * message   uint32 length, length bytes
  * stream    uint32 0xFFFFFFFF, then chunks: uint32 length, uint32 flags, length bytes
  *           flags: 1 CONTINUE, 2 END (its bytes belong to the message),
- *             4 ERROR (the sender gives up)
- * ping      the message `PING`, answered by the message `PONG`; neither is ever handed on
+ *             4 ERROR (the sender aborts the stream)
+ * ping      the message `PING`, answered by the message `PONG`; neither is delivered
  * ```
  *
- * All integers are big-endian. However a byte stream is cut into pieces, {@link FrameParser}
- * reports the same events. A message within one piece is passed on without a copy. One that spans
- * pieces is collected in a buffer that grows with the bytes that arrived, so that a large length
- * without data costs nothing.
+ * All integers are big-endian. {@link FrameParser} reports the same events regardless of how the
+ * byte stream is split into reads. A message that lies within one read is delivered without
+ * copying. A message that spans reads is collected in a buffer that grows as bytes arrive, so a
+ * large length prefix without data allocates nothing.
  */
 
 import { MessageTooLargeError, StreamTooLargeError } from '../errors.ts'
@@ -22,16 +23,16 @@ import { CHUNK_HEADER_BYTES, FLAG_END, FLAG_ERROR } from './stream-chunks.ts'
 const STREAM_MARKER = 0xffff_ffff
 
 const HEADER_BYTES = 4
-/** `PING` and `PONG` as one big-endian word. */
+/** `PING` and `PONG`, each as a big-endian 32-bit word. */
 const PING_WORD = 0x50494e47
 const PONG_WORD = 0x504f4e47
 
 export interface FrameEvents {
-  /** One message; `data` is valid only during the call. */
+  /** Called with each complete message. `data` is valid only during the call. */
   message(data: Buffer): void
   pingReceived(): void
   pongReceived(): void
-  /** The sender gave up the stream it had begun; framing is intact. */
+  /** Called when the sender aborts a stream that it had started. The framing remains intact. */
   streamAborted(): void
 }
 
@@ -43,17 +44,20 @@ export interface FrameLimits {
 type Expecting = 'length' | 'message' | 'chunk-header' | 'chunk' | 'nothing'
 
 export class FrameParser {
-  /** May change between frames. */
+  /** The size limits. The owner may change them between frames. */
   limits: FrameLimits
   readonly #events: FrameEvents
   #expecting: Expecting = 'length'
-  /** The header being read: its first word, and the number of its bytes so far. */
+  /**
+   * The state of the header being read: its current word, its first word, and the number of bytes
+   * read so far.
+   */
   #word = 0
   #firstWord = 0
   #headerSeen = 0
-  /** Bytes of the body that are still to come. */
+  /** The number of body bytes that have not arrived yet. */
   #missing = 0
-  /** The collected part of a message that spans pieces, or of a stream. */
+  /** The bytes collected so far of a stream, or of a message that spans several reads. */
   #body = EMPTY
   #bodyUsed = 0
   #flags = 0
@@ -63,12 +67,12 @@ export class FrameParser {
     this.#events = events
   }
 
-  /** True between frames: the only place where a byte stream may end. */
+  /** True between frames, which is the only place where the byte stream may end cleanly. */
   get atBoundary(): boolean {
     return this.#expecting === 'length' && this.#headerSeen === 0
   }
 
-  /** Reports nothing any more; the owner has closed the connection. */
+  /** Stops reporting events. The owner calls this after closing the connection. */
   stop(): void {
     this.#expecting = 'nothing'
     this.#body = EMPTY
@@ -76,9 +80,10 @@ export class FrameParser {
   }
 
   /**
-   * Takes the next bytes of the stream and reports what they complete.
-   * @throws MessageTooLargeError | StreamTooLargeError when a limit is exceeded: framing is lost,
-   *   and the parser has stopped.
+   * Parses the next bytes and reports every frame that they complete. If a limit is exceeded, the
+   * framing is lost and the parser stops.
+   * @throws {MessageTooLargeError} If a message exceeds its limit.
+   * @throws {StreamTooLargeError} If a stream exceeds its limit.
    */
   push(piece: Buffer): void {
     let at = 0
@@ -120,7 +125,7 @@ export class FrameParser {
     return at
   }
 
-  /** @returns how many bytes of the piece belong to the message */
+  /** @returns The number of bytes of `piece` that belong to the message. */
   #readMessage(piece: Buffer, at: number): number {
     const take = Math.min(this.#missing, piece.length - at)
     if (this.#bodyUsed === 0 && take === this.#missing) {
@@ -133,7 +138,7 @@ export class FrameParser {
     return take
   }
 
-  /** @returns how many bytes of the piece belong to the chunk */
+  /** @returns The number of bytes of `piece` that belong to the chunk. */
   #readChunk(piece: Buffer, at: number): number {
     const take = Math.min(this.#missing, piece.length - at)
     const isDiscarded = (this.#flags & FLAG_ERROR) !== 0
@@ -166,7 +171,7 @@ export class FrameParser {
     this.#headerSeen = 0
     this.#missing = length
     const total = this.#bodyUsed + length
-    // Checked before its bytes are read: they would only be thrown away.
+    // The limit is checked before the chunk is read, because its bytes would only be thrown away.
     if (total > this.limits.streamBytesMax)
       this.#fail(new StreamTooLargeError(total, this.limits.streamBytesMax))
     if (length === 0) this.#endChunk()
@@ -210,8 +215,8 @@ export class FrameParser {
   }
 
   /**
-   * Appends to the collected body, whose final size is at most `bytesMax`; doubling keeps the
-   * copying linear.
+   * Appends bytes to the collected body, whose final size is at most `bytesMax`. The buffer doubles
+   * when it is full, so the total cost of copying is linear.
    */
   #collect(piece: Buffer, at: number, take: number, bytesMax: number): void {
     const used = this.#bodyUsed + take
@@ -234,7 +239,7 @@ export class FrameParser {
 }
 
 const EMPTY = Buffer.alloc(0)
-/** First size of the collecting buffer, bytes. */
+/** The initial size of the body buffer, in bytes. */
 const COLLECT_BYTES_MIN = 4096
 
 export const PING_FRAME = Buffer.from([0, 0, 0, 4, 0x50, 0x49, 0x4e, 0x47])

@@ -1,4 +1,4 @@
-/** Messages that are sent in chunks; framing.ts describes the format. */
+/** Encodes messages that are sent in chunks. See framing.ts for the format. */
 
 export const CHUNK_HEADER_BYTES = 8
 const FLAG_CONTINUE = 1
@@ -18,8 +18,8 @@ function encodeChunk(data: Uint8Array, flags: number): Buffer {
 }
 
 /**
- * A whole message in stream mode: marker, full chunks, the last one marked as such. An empty
- * message is one empty last chunk.
+ * Encodes a whole message in stream mode: the stream marker, the full-sized chunks, and a last
+ * chunk flagged END. An empty message has only an empty last chunk.
  */
 export function* encodeStream(data: Buffer, chunkBytes: number): Generator<Buffer> {
   yield STREAM_START
@@ -31,7 +31,7 @@ export function* encodeStream(data: Buffer, chunkBytes: number): Generator<Buffe
   yield encodeChunk(data.subarray(at), FLAG_END)
 }
 
-/** One piece of a source of unknown length; never the last. */
+/** Encodes one piece from a source of unknown length. None of the chunks is flagged END. */
 export function* encodePiece(piece: Buffer, chunkBytes: number): Generator<Buffer> {
   for (let at = 0; at < piece.length; at += chunkBytes) {
     yield encodeChunk(piece.subarray(at, at + chunkBytes), FLAG_CONTINUE)

@@ -1,9 +1,10 @@
 /**
- * TCP transport (`tcp`, `tcps`): the framing of framing.ts over a plain or TLS socket.
+ * The TCP transport (`tcp` and `tcps`), which uses the framing from framing.ts over a plain or TLS
+ * socket.
  *
- * The transport answers pings itself, and both ways of sending a message (regular and stream)
- * arrive at the same handler. It sends no pings on its own: reference peers do not answer them by
- * themselves, so idle links rely on the kernel's keep-alive.
+ * The transport answers pings itself, and delivers regular and streamed messages to the same
+ * handler. It sends no periodic pings, because Python nodes do not answer them automatically. Idle
+ * connections rely on the kernel's TCP keep-alive instead.
  */
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
@@ -60,17 +61,26 @@ import {
   STREAM_START,
 } from './stream-chunks.ts'
 
-/** Bytes of a stream that may wait in the socket before the source is read further. */
+/**
+ * The number of stream bytes that may be buffered in the socket before reading from the source
+ * pauses.
+ */
 const STREAM_AHEAD_BYTES = 1024 * 1024
 
 class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSubject {
-  /** How often a connection with paused reading is checked, ms; there are no pings here. */
+  /**
+   * These values only set how often a connection is checked for a stall while reading is paused, in
+   * ms. TCP connections send no keep-alive pings.
+   */
   readonly pingIntervalMs = 4_000
   readonly pongTimeoutMs = 4_000
   readonly #parser: FrameParser
-  /** Unanswered pings, oldest first: pongs do not say which ping they answer. */
+  /**
+   * The callbacks of unanswered pings, oldest first. Pongs are matched by order, because they do
+   * not say which ping they answer.
+   */
   #pings: (() => void)[] = []
-  /** The latest stream; the next one waits for it. */
+  /** The most recent outgoing stream. The next stream waits for it to finish. */
   #stream: Promise<void> | undefined
   #closeTimer: Cancel | undefined
   #error: Error | undefined
@@ -81,7 +91,8 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
   constructor(context: TransportContext, socket: Socket, init: ConnectionInit) {
     super(context, socket, lengthFraming, init)
     const { messageBytesMax, receivedBytesMax = messageBytesMax, streamBytesMax } = init.limits
-    // A stream is one message in pieces, so the limit of a sender's messages holds for its streams.
+    // A stream is one message in chunks, so the limit on a sender's messages also applies to its
+    // streams.
     const streamMax =
       init.limits.receivedBytesMax === undefined
         ? streamBytesMax
@@ -120,8 +131,8 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
     const started = clock.monotonic()
     return new Promise((resolve, reject) => {
       const timeoutMs = HEARTBEAT_TIMEOUT_MS[this.kind]
-      // A late pong must still count for this ping and not for the next, so its place in the queue
-      // stays.
+      // This callback stays in the queue after a timeout, so that a late pong is matched with this
+      // ping and not with the next one.
       const answered = () => {
         cancel()
         resolve(clock.monotonic() - started)
@@ -139,8 +150,8 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
   }
 
   /**
-   * Closes the connection if no message comes. If one is still arriving, it has more time, as long
-   * as it grows.
+   * Closes the connection if no message arrives within `timeoutMs`. A partly received message gets
+   * more time for as long as its bytes keep arriving.
    */
   expectMessage(timeoutMs: number): void {
     if (timeoutMs === Number.POSITIVE_INFINITY) return
@@ -152,8 +163,8 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
       const before = seenBytes
       seenBytes = socket.bytesRead
       if (seenBytes !== before) return
-      // If this process itself stood still, the message waits unread in the kernel: it is read
-      // before this runs.
+      // Check again after one more timer. If this process was frozen, the message may be waiting in
+      // the kernel, and it is read before that timer fires.
       timers.after(0, () => {
         if (this.#hasReceived || socket.bytesRead !== before) return
         this.discard(

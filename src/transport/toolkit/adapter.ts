@@ -1,6 +1,6 @@
 /**
- * Serves several protocols together: opens a listener for each, manages their ports, and passes
- * every accepted connection to one handler.
+ * Serves several protocols together. The adapter opens a listener for each protocol, manages their
+ * ports, and passes every accepted connection to one handler.
  *
  * ```ts
  * const adapter = createMultiProtocolAdapter({ env, network, ports },
@@ -8,8 +8,8 @@
  * await adapter.start(['ws', 'tcp'])
  * ```
  *
- * With a base port each protocol has a fixed offset from it; without one each gets a port of its
- * own from the allocator.
+ * If a base port is set, each protocol listens at a fixed offset from it. Otherwise each protocol
+ * gets its own port from the allocator.
  */
 
 import type { Env, LogScope } from '../../base/index.ts'
@@ -32,19 +32,21 @@ export type ProtocolListenOptions = Omit<ListenOptions, 'protocol' | 'host' | 'p
 
 export interface AdapterOptions {
   /**
-   * Receives every accepted connection; it must attach to it at once. If it throws or rejects, the
-   * connection is closed.
+   * Receives every accepted connection and must call `attach` on it immediately. If the handler
+   * throws or rejects, the connection is closed.
    */
   handler(protocol: SocketProtocolId, connection: Connection): void | Promise<void>
   readonly connectionType?: ConnectionKind | undefined
-  /** Listener options by protocol; a secure protocol needs its certificate here. */
+  /**
+   * The listener options for each protocol. The certificate for a secure protocol must be set here.
+   */
   readonly protocols?:
     | Readonly<Partial<Record<SocketProtocolId, ProtocolListenOptions>>>
     | undefined
   readonly host?: string | undefined
   /**
-   * 0: an allocated port for each protocol. Otherwise the port of `ws`; `wss`, `tcp` and `tcps`
-   * follow it in this order.
+   * The port for `ws`. The next three ports are for `wss`, `tcp` and `tcps`, in that order. With 0,
+   * each protocol gets a port from the allocator.
    */
   readonly basePort?: number | undefined
   readonly portCategory?: PortCategory | undefined
@@ -65,7 +67,7 @@ export interface AdapterDeps {
 export interface ProtocolStats {
   readonly protocol: SocketProtocolId
   readonly active_connections: number
-  /** Totals since the adapter was created, over all starts and stops. */
+  /** The number of connections accepted since the adapter was created, across all restarts. */
   readonly total_connections: number
 }
 
@@ -81,8 +83,8 @@ export interface AdapterSnapshot {
 export interface MultiProtocolAdapter {
   readonly isRunning: boolean
   /**
-   * @throws AdapterError when it is running already; if one protocol fails to open, those opened
-   *   before it are closed again.
+   * Opens a listener for each protocol. Rejects with AdapterError if the adapter is already
+   * running. If one listener fails to open, the ones opened before it are closed again.
    */
   start(protocols?: readonly SocketProtocolId[]): Promise<void>
   stop(): Promise<void>
@@ -104,7 +106,7 @@ const CLOSE_HANDLER_FAILED = 1011
 interface ActiveProtocol {
   readonly listener: Listener
   readonly assignment: PortAssignment
-  /** The port came from the allocator, which gets it back. */
+  /** True if the port came from the allocator and must be released to it. */
   readonly isAllocated: boolean
 }
 
@@ -161,7 +163,9 @@ class ProtocolListeners {
   readonly #log: LogScope
   readonly #registry: EndpointRegistry
   readonly #active = new Map<SocketProtocolId, ActiveProtocol>()
-  /** Connections of listeners that are closed. */
+  /**
+   * The total number of connections accepted by listeners that have since been closed, by protocol.
+   */
   readonly #earlierTotals = new Map<SocketProtocolId, number>()
 
   constructor(deps: AdapterDeps, options: AdapterOptions) {

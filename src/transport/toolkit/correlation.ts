@@ -1,19 +1,19 @@
 /**
- * Matches answers with requests and measures their time: starts, completions, a bounded history and
- * statistics over it.
+ * Matches responses with requests and measures their latency. It records starts and completions,
+ * keeps a bounded history, and computes statistics from it.
  *
- * A request that is never completed is dropped after a timeout. The timer for this runs only while
- * requests are open.
+ * A request that never completes is dropped after a timeout. The timer for that runs only while
+ * there are open requests.
  */
 
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 
 export interface CorrelationOptions {
-  /** A start without completion is dropped after this time, ms. */
+  /** The time after which a request that has not completed is dropped, in ms. */
   readonly timeoutMs?: number | undefined
   /**
-   * How many completed requests are kept. Also the most open ones at once; beyond it, the oldest is
-   * dropped.
+   * The number of completed requests to keep. It is also the maximum number of open requests,
+   * beyond which the oldest open one is dropped.
    */
   readonly historyMax?: number | undefined
 }
@@ -42,24 +42,26 @@ export interface CorrelationResult {
 export interface CorrelationStatistics {
   readonly active_correlations: number
   readonly total_correlation_history: number
-  /** Mean over the successes among the last 100; 0 without any. */
+  /** The mean latency of the successful requests among the last 100, or 0 if there are none. */
   readonly average_latency_ms: number
-  /** Among the last 100; 100 without any. */
+  /** The success rate of the last 100 requests, or 100 if there are none. */
   readonly success_rate_percent: number
-  /** Number of requests behind the two values above. */
+  /** The number of requests from which the two values above were computed. */
   readonly recent_operations: number
-  /** Starts dropped without completion since the process began. */
+  /** The total number of requests that were dropped without completing. */
   readonly expired_total: number
 }
 
 export interface CorrelationTracker {
-  /** Records the start under `id`, or under a new UUIDv4. */
+  /**
+   * Records the start of a request and returns its id. If no `id` is given, it generates a UUIDv4.
+   */
   start(id?: string): string
-  /** Undefined for an id that is unknown or expired. */
+  /** Records the completion of a request. Returns undefined if the id is unknown or has expired. */
   complete(id: string, completion: Completion): CorrelationResult | undefined
-  /** Drops expired starts now; returns how many. */
+  /** Drops the expired requests now and returns how many there were. */
   sweep(): number
-  /** Oldest first. */
+  /** Returns the completed requests, oldest first. */
   history(): readonly CorrelationResult[]
   statistics(): CorrelationStatistics
   close(): void
@@ -68,7 +70,7 @@ export interface CorrelationTracker {
 const TIMEOUT_MS = 30_000
 const HISTORY_MAX = 10_000
 const SWEEP_MS = 60_000
-/** Statistics describe the latest requests, not the whole history. */
+/** The number of recent requests that the statistics cover. They do not cover the whole history. */
 const RECENT = 100
 
 export function createCorrelationTracker(
@@ -93,7 +95,8 @@ export function createCorrelationTracker(
     const beforeMs = env.clock.monotonic() - timeoutMs
     let expired = 0
     for (const [id, startedMs] of started) {
-      // In order of their start: the search ends at the first one that has not expired.
+      // The map is ordered by start time, so the loop can stop at the first request that has not
+      // expired.
       if (startedMs > beforeMs) break
       started.delete(id)
       expired++
@@ -166,7 +169,7 @@ export function createCorrelationTracker(
   }
 }
 
-/** RFC 9562 §5.4. */
+/** Formats random bytes as a version 4 UUID (RFC 9562 §5.4). */
 function uuid4(bytes: Uint8Array): string {
   const octets = Uint8Array.from(bytes)
   octets[6] = ((octets[6] as number) & 0x0f) | 0x40

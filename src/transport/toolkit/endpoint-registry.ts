@@ -1,8 +1,8 @@
 /**
- * The endpoints of this process by purpose and protocol, for monitoring and tools.
+ * Records the endpoints of this process by connection type and protocol, for monitoring and tools.
  *
- * One registry serves the whole process ({@link endpointRegistry}); an entry is replaced by a newer
- * one of the same key.
+ * One registry, {@link endpointRegistry}, serves the whole process. A new entry replaces an older
+ * one with the same connection type and protocol.
  */
 
 import { hostForUrl } from '../../base/index.ts'
@@ -13,11 +13,11 @@ export interface EndpointAssignment {
   readonly protocol: ProtocolId
   readonly host: string
   readonly port: number
-  /** `protocol://host:port`; derived when not given. */
+  /** The URL of the endpoint. The default is `protocol://host:port`. */
   readonly endpoint?: string
 }
 
-/** An assignment as monitoring publishes it. */
+/** An endpoint assignment in the format that monitoring publishes. */
 export interface EndpointRecord {
   readonly connection_type: ConnectionKind
   readonly protocol: ProtocolId
@@ -27,20 +27,26 @@ export interface EndpointRecord {
 }
 
 export interface EndpointDetails {
-  /** Unix time of the last change, seconds; null before the first. */
+  /** The time of the last change in Unix seconds, or null if there has been none. */
   readonly last_updated: number | null
   readonly assignments: readonly EndpointRecord[]
 }
 
 export interface EndpointRegistry {
   record(assignment: EndpointAssignment): void
-  /** Removes the entry; with `endpoint`, only while it is still that one. */
+  /**
+   * Removes an entry. If `endpoint` is given, the entry is removed only if it still has that
+   * endpoint.
+   */
   release(connectionType: ConnectionKind, protocol: ProtocolId, endpoint?: string): void
   clear(): void
-  /** Sorted by connection type and protocol. */
+  /** Returns all assignments, sorted by connection type and protocol. */
   assignments(): readonly EndpointRecord[]
   endpoint(connectionType: ConnectionKind, protocol: ProtocolId): string | undefined
-  /** Endpoint by protocol by connection type; types without endpoint are absent. */
+  /**
+   * Returns the endpoints, keyed by connection type and then by protocol. Connection types without
+   * an endpoint are omitted.
+   */
   snapshot(): Readonly<
     Partial<Record<ConnectionKind, Readonly<Partial<Record<ProtocolId, string>>>>>
   >

@@ -1,10 +1,11 @@
 /**
- * A multi-protocol adapter that also sends requests to remote endpoints. Each endpoint has a
- * circuit breaker; each request is matched with its answer and counts for the endpoint's health.
+ * A multi-protocol adapter that can also send requests to remote endpoints. Each endpoint has a
+ * circuit breaker. Each request is matched with its response and counts towards the endpoint's
+ * health score.
  *
- * Each endpoint has one connection, dialed on demand and reused. Requests over it take turns, since
- * only their order shows which answer belongs to which request. Every number in the snapshot comes
- * from operations that took place.
+ * Each endpoint has one connection, which is dialed on demand and reused. Requests on it are sent
+ * one at a time, because only their order shows which response belongs to which request. All
+ * numbers in the snapshot are measured from real operations.
  */
 
 import { type Clock, defined } from '../../base/index.ts'
@@ -51,9 +52,11 @@ export interface TrackedResponse {
 }
 
 interface EnhancedProtocolStats extends ProtocolStats {
-  /** Mean over the endpoints of this protocol that were called; 1 without any. */
+  /**
+   * The mean health score of the called endpoints that use this protocol, or 1 if there are none.
+   */
   readonly health_score: number
-  /** The worst among them. */
+  /** The worst circuit breaker state among those endpoints. */
   readonly circuit_breaker_state: CircuitState
   readonly average_latency_ms: number
   readonly success_rate_percent: number
@@ -72,11 +75,12 @@ export interface EnhancedAdapterSnapshot extends AdapterSnapshot {
 
 export interface EnhancedAdapter extends Omit<MultiProtocolAdapter, 'snapshot'> {
   /**
-   * Sends one message to an endpoint of an active protocol and waits for the next message from it.
+   * Sends one message to an endpoint and waits for the next message from it. The endpoint's
+   * protocol must be active.
    *
-   * With correlation tracking a failed call resolves with `success: false`; without it rejects. An
-   * inactive protocol and an open breaker always reject: `Protocol <p> not active`, `Circuit
-   * breaker open for <endpoint>`.
+   * With correlation tracking, a failed request resolves with `success: false`. Without it, a
+   * failed request rejects. The call always rejects if the protocol is inactive (`Protocol <p> not
+   * active`) or the breaker is open (`Circuit breaker open for <endpoint>`).
    */
   request(
     endpoint: string,
@@ -158,11 +162,14 @@ export function createEnhancedAdapter(
   }
 }
 
-/** Sends requests, and counts how they went. */
+/** Sends requests and records their outcomes. */
 class TrackedRequests {
   readonly #clock: Clock
   readonly #remotes: RemoteEndpoints
-  /** Undefined: a failed request rejects. */
+  /**
+   * The correlation tracker, or undefined if tracking is disabled. Without it, a failed request
+   * rejects.
+   */
   readonly #correlations: CorrelationTracker | undefined
   #totalMs = 0
   count = 0

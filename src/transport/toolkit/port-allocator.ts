@@ -1,13 +1,13 @@
 /**
- * Ports for listeners without a configured one, unique among all processes of this machine that use
- * this allocator.
+ * Allocates ports for listeners that have no configured port. A port is unique among all processes
+ * on this machine that use this allocator.
  *
- * A port is claimed by a lock file (`port-locks.ts`), then tested by binding it once. Directory and
- * format of the lock files are shared with reference processes. The test bind always decides, so a
- * lost lock costs a retry and causes no conflict.
+ * A port is claimed with a lock file (see `port-locks.ts`) and then tested by binding it once. The
+ * Python implementation uses the same lock directory and file format. The test bind always has the
+ * last word, so a lost lock costs a retry but causes no conflict.
  *
- * Test workers running in parallel each get their own slice of every range; other processes have
- * the whole range.
+ * Parallel test workers each get their own slice of every range. Other processes use the whole
+ * range.
  */
 
 import { createSocket } from 'node:dgram'
@@ -27,13 +27,16 @@ export type PortCategory =
   | 'dns-tcp'
 
 export interface PortRange {
-  /** Both inclusive. */
+  /** The first and last port of the range, both inclusive. */
   readonly start: number
   readonly end: number
   readonly description: string
 }
 
-/** The DNS ranges lie above what Linux hands out to outgoing connections. */
+/**
+ * The port range of each category. The DNS ranges lie above the ephemeral ports that Linux assigns
+ * to outgoing connections.
+ */
 export const PORT_RANGES: Readonly<Record<PortCategory, PortRange>> = {
   servers: { start: 10_000, end: 16_000, description: 'node listeners for clients' },
   clients: { start: 16_000, end: 20_000, description: 'listeners of client programs' },
@@ -52,9 +55,9 @@ export class PortAllocationError extends TransportError {
 }
 
 export interface PortAllocatorOptions {
-  /** Where the worker variables and the lock directory are looked up. */
+  /** The environment variables from which the test worker id and the lock directory are read. */
   readonly environment?: Readonly<Record<string, string | undefined>>
-  /** Base of the lock directory; wins over the environment. */
+  /** The parent of the lock directory. It takes precedence over the environment variables. */
   readonly lockBase?: string
 }
 
@@ -62,7 +65,10 @@ export interface PortAllocatorSnapshot {
   readonly worker_id: string
   readonly worker_offset: number
   readonly allocated_ports: readonly number[]
-  /** The part of each range this process uses; `available_ports` are those without a lock file. */
+  /**
+   * The part of each range that this process uses. `available_ports` is the number of its ports
+   * that have no lock file.
+   */
   readonly port_ranges: Readonly<
     Record<PortCategory, PortRange & { readonly available_ports: number }>
   >
@@ -75,15 +81,16 @@ const PART_PORTS_MIN = 100
 
 export interface PortAllocator {
   /**
-   * A port that no other process has. `preferred` is taken when it lies in this process's part of
-   * the range and is free.
-   * @throws PortAllocationError for an unknown category or an exhausted range (`testing` goes on in
-   *   `research`).
+   * Allocates a port that no other process holds. It uses `preferred` if that port is free and lies
+   * in this process's part of the range. Rejects with PortAllocationError if the category is
+   * unknown or its range is exhausted, except that `testing` falls back to the `research` range.
    */
   allocate(category?: PortCategory, preferred?: number): Promise<number>
-  /** `count` ports or none. */
+  /**
+   * Allocates `count` ports. If it cannot get them all, it releases those that it got and rejects.
+   */
   allocateMany(count: number, category?: PortCategory): Promise<number[]>
-  /** Gives a port back; one that is not ours is left alone. */
+  /** Releases a port. A port that this allocator does not hold is ignored. */
   release(port: number): void
   /** Holds a port while `use` runs. */
   withPort<T>(category: PortCategory, use: (port: number) => T | Promise<T>): Promise<T>
@@ -93,7 +100,7 @@ export interface PortAllocator {
     use: (ports: number[]) => T | Promise<T>,
   ): Promise<T>
   snapshot(): PortAllocatorSnapshot
-  /** Releases everything. */
+  /** Releases all ports that this allocator holds. */
   close(): void
 }
 
@@ -104,11 +111,11 @@ export function createPortAllocator(options: PortAllocatorOptions = {}): PortAll
 class LockedPorts implements PortAllocator {
   readonly #files: PortLocks
   readonly #worker: Worker
-  /** The ports of this process. */
+  /** The locks that this allocator holds, by port. */
   readonly #locks = new Map<number, PortLock>()
   /**
-   * Where the search in each range goes on: late packets may still arrive for a port that was just
-   * released.
+   * The port at which the next search in each range starts. This avoids reusing a port that was
+   * just released, for which late packets may still arrive.
    */
   readonly #next = new Map<PortCategory, number>()
 
@@ -122,7 +129,8 @@ class LockedPorts implements PortAllocator {
         tmpdir(),
     )
     this.#worker = workerOf(environment)
-    // A lock left behind would be removed only when another process looks for ports.
+    // Release the locks on exit. A leftover lock would be removed only when another process looks
+    // for ports.
     process.on('exit', this.#exit)
   }
 
@@ -212,11 +220,17 @@ class LockedPorts implements PortAllocator {
 interface Worker {
   readonly id: string
   readonly offset: number
-  /** False when no variable names this process as one of several workers. */
+  /**
+   * Whether this process uses only a slice of each range. It is false unless an environment
+   * variable identifies the process as a test worker.
+   */
   readonly sliced: boolean
 }
 
-/** The number of this process among parallel test workers, from the variables their runners set. */
+/**
+ * Identifies this process among parallel test workers, using the environment variables that test
+ * runners set.
+ */
 function workerOf(environment: Readonly<Record<string, string | undefined>>): Worker {
   const id =
     environment.PYTEST_XDIST_WORKER ?? ownWorkerId(environment) ?? namedWorkerId(environment)
@@ -249,8 +263,8 @@ function namedWorkerId(
 }
 
 /**
- * The ports of a category this worker may use, both ends inclusive.
- * @throws PortAllocationError naming the known categories.
+ * Returns the first and last port of a category that this worker may use.
+ * @throws {PortAllocationError} If the category is unknown. The message lists the known ones.
  */
 function sliceOf(category: PortCategory, worker: Worker): { start: number; end: number } {
   const range: PortRange | undefined = PORT_RANGES[category]
@@ -277,7 +291,10 @@ function sliceOf(category: PortCategory, worker: Worker): { start: number; end: 
   return { start: from, end: Math.min(end, from + width - 1) }
 }
 
-/** The final test: can the port be bound on the loopback address now? */
+/**
+ * Tests whether the port can be bound on the loopback address right now. This is the deciding
+ * check.
+ */
 function isFree(port: number, category: PortCategory): Promise<boolean> {
   return new Promise((resolve) => {
     if (category === 'dns-udp') {

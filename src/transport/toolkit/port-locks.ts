@@ -1,10 +1,11 @@
 /**
- * Lock files that keep processes of one machine from taking the same port.
+ * Lock files that keep processes on one machine from taking the same port.
  *
- * All users share one directory, writable for all who may write to its parent. A process that can
- * not lock there (another user owns the directory, or left a stale lock that only they may remove)
- * locks in a directory of its own user. Where nothing can be written there is no lock: they only
- * save retries, and the operating system decides who gets a port.
+ * All users share one lock directory, which is writable by everyone who may write to its parent. A
+ * process may be unable to lock there, because another user owns the directory or has left a stale
+ * lock that only that user may remove. It then locks in a directory for its own user. If no
+ * directory is writable, ports are used without locks. That is safe because locks only save
+ * retries, and the operating system decides which process gets a port.
  */
 
 import {
@@ -23,30 +24,33 @@ import { join } from 'node:path'
 import { isProcessRunning } from '../../files/index.ts'
 
 export interface PortLock {
-  /** False when another process has taken it over. */
+  /** Returns false if another process has taken over the lock. */
   isHeld(): boolean
   release(): void
 }
 
 export interface PortLocks {
-  /** @returns undefined when a living process has the port */
+  /** @returns The lock, or undefined if a running process holds the port. */
   take(port: number, workerId: string): PortLock | undefined
-  /** Ports with a lock file. */
+  /** Returns the ports that have a lock file. */
   ports(): ReadonlySet<number>
 }
 
 const LOCK_DIRECTORY = 'mpreg_port_locks'
-/** An invalid lock file may be half written: it is left alone for this long, s. */
+/** An invalid lock file may still be being written, so it is left alone for this many seconds. */
 const UNREADABLE_GRACE_S = 5
 /**
- * At start, locks older than this are removed whatever process wrote them, s: a process that old
- * has its port bound.
+ * At startup, locks older than this many seconds are removed, regardless of which process wrote
+ * them. A process that has run for so long has already bound its port.
  */
 const SWEEP_AGE_S = 3600
-/** Lock files are shorter. A longer file is no lock, and is not read. */
+/** The maximum size of a lock file. A larger file is not a lock and is not read. */
 const LOCK_BYTES_MAX = 200
 
-/** Never fails: a port that can not be locked is used without a lock. */
+/**
+ * Opens the lock directories under `base`. It never throws: a port that cannot be locked is used
+ * without a lock.
+ */
 export function openPortLocks(base: string): PortLocks {
   const user = process.geteuid?.()
   const shared = join(base, LOCK_DIRECTORY)
@@ -90,8 +94,8 @@ function lockIn(file: string, text: string): PortLock {
 }
 
 /**
- * Makes a lock directory. Returns whether it can be used; a symbolic link can not, since it may
- * lead to files that are no locks.
+ * Creates a lock directory and returns whether it can be used. A symbolic link is refused, because
+ * it may point to files that are not locks.
  */
 function prepare(
   directory: string,
@@ -105,7 +109,8 @@ function prepare(
     if (!found.isDirectory()) return false
     if (user === undefined) return true
     if (found.uid !== user) return isShared
-    // The umask cuts the mode of a new directory, which would shut out all other users.
+    // Set the mode explicitly, because the umask restricts the mode of a new directory and would
+    // shut out other users.
     const mode = isShared ? statSync(base).mode & 0o1777 : 0o700
     if ((found.mode & 0o1777) !== mode) chmodSync(directory, mode)
     return true
@@ -135,15 +140,15 @@ function create(file: string, text: string): Outcome {
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException
     if (code === 'EEXIST') return 'taken'
-    // On a full disk the file is there, and empty.
+    // If the disk is full, the file has been created but is empty, so remove it.
     if (syscall === 'write') removeQuietly(file)
     return 'impossible'
   }
 }
 
 /**
- * Several processes may try at once: each moves the file aside first, and one that finds it has
- * moved a fresh lock puts it back.
+ * Removes a stale lock. Several processes may try this at once, so each one first renames the file,
+ * and restores it if it turns out to be a fresh lock.
  */
 function removeStale(file: string, seen: string): 'removed' | 'taken' | 'impossible' {
   const aside = `${file}.${process.pid}.stale`
@@ -157,8 +162,8 @@ function removeStale(file: string, seen: string): 'removed' | 'taken' | 'impossi
     try {
       linkSync(aside, file)
     } catch {
-      // Another process has locked the port meanwhile; the owner of the moved lock finds out when
-      // it reads its text back.
+      // Another process has locked the port in the meantime. The owner of the moved lock finds out
+      // when it reads its lock file back.
     }
   }
   removeQuietly(aside)
@@ -201,7 +206,10 @@ function ageSeconds(file: string): number {
   }
 }
 
-/** Undefined when there is none; empty for what can not be a lock, such as a pipe. */
+/**
+ * Returns the content of a lock file, or undefined if the file does not exist. Returns an empty
+ * string for something that cannot be a lock, such as a pipe.
+ */
 function readLock(file: string): string | undefined {
   try {
     const found = lstatSync(file)
@@ -215,6 +223,6 @@ function removeQuietly(file: string): void {
   try {
     unlinkSync(file)
   } catch {
-    // Gone already, or not ours to remove.
+    // The file has already been removed, or this process may not remove it.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What each protocol offers, as data: for documentation, for tools, and for people who write a
- * client in another language and need a working example of the framing.
+ * Describes the features of each protocol as data. It is meant for documentation, for tools, and
+ * for authors of clients in other languages who need a working example of the framing.
  */
 
 import { MESSAGE_BYTES_MAX, TCP_KEEPALIVE_IDLE_MS } from '../constants.ts'
@@ -23,10 +23,13 @@ export interface ProtocolDescriptor {
   readonly metadata: Readonly<Record<string, unknown>>
 }
 
-/** All four, in the order of their port offsets. */
+/** The four socket protocols, in the order of their port offsets. */
 export const PROTOCOL_IDS: readonly SocketProtocolId[] = ['ws', 'wss', 'tcp', 'tcps']
 
-/** @throws InvalidUrlError `Unsupported transport protocol: <id>`. */
+/**
+ * @throws {InvalidUrlError} If the protocol is unknown. The message is `Unsupported transport
+ *   protocol: <id>`.
+ */
 export function protocolDescriptor(id: string): ProtocolDescriptor {
   const descriptor = DESCRIPTORS[id.toLowerCase() as SocketProtocolId]
   if (descriptor === undefined) throw new InvalidUrlError(`Unsupported transport protocol: ${id}`)

@@ -27,7 +27,8 @@ export interface RemoteEndpointsOptions {
 }
 
 /**
- * Endpoints remembered; beyond it, the one called longest ago is dropped, unless it is connected.
+ * The maximum number of endpoints to track. Beyond that, the least recently called endpoint that is
+ * not connected is dropped.
  */
 const REMOTES_MAX = 1_000
 
@@ -38,7 +39,9 @@ export interface RemoteEndpoint {
   readonly health: EndpointHealth
   connection: Connection | undefined
   connectionHealth: ConnectionHealth | undefined
-  /** Receives the next message, or the end of the connection. */
+  /**
+   * The pending request. The next message resolves it, and the end of the connection rejects it.
+   */
   waiter: { resolve(text: string): void; reject(error: Error): void } | undefined
   /** The last request in the queue. */
   tail: Promise<unknown>
@@ -46,7 +49,7 @@ export interface RemoteEndpoint {
   successes: number
 }
 
-/** What is known of the endpoints of one protocol. */
+/** Combined statistics for the endpoints of one protocol. */
 export interface RemoteStats {
   readonly health_score: number
   readonly circuit_breaker_state: CircuitState
@@ -58,7 +61,7 @@ export class RemoteEndpoints {
   readonly #env: Env
   readonly #network: Network
   readonly #options: RemoteEndpointsOptions
-  /** By URL, in the order of the last call. */
+  /** The endpoints by URL, least recently called first. */
   readonly #endpoints = new Map<string, RemoteEndpoint>()
 
   constructor(env: Env, network: Network, options: RemoteEndpointsOptions) {
@@ -78,14 +81,15 @@ export class RemoteEndpoints {
     return endpoint
   }
 
-  /** Sends one message and resolves with the next one that comes. */
+  /** Sends one message and resolves with the next message received. */
   async exchange(endpoint: RemoteEndpoint, text: string, timeoutMs: number): Promise<string> {
     const connection = await this.#connect(endpoint)
     const { url } = endpoint
     try {
       return await new Promise<string>((resolve, reject) => {
         const cancel = this.#env.timers.after(timeoutMs, () => {
-          // Its late answer must not be taken for that of the next request.
+          // Close the connection, so that a late response is not mistaken for the response to the
+          // next request.
           connection.close()
           reject(new TransportTimeoutError(`No answer from ${url} within ${timeoutMs} ms`))
         })
@@ -178,8 +182,8 @@ export class RemoteEndpoints {
     const connection = await this.#network.dial(endpoint.url, this.#options.dial)
     endpoint.connection = connection
     if (this.#options.isMonitored) endpoint.connectionHealth = endpoint.health.open(connection.id)
-    // A connection that was given up may still deliver messages; only those of the current one
-    // count.
+    // An abandoned connection may still deliver messages, so only those of the current connection
+    // are used.
     const isCurrent = (): boolean => endpoint.connection === connection
     connection.attach({
       message: (text) => {

@@ -1,23 +1,23 @@
 /**
- * Reads the common WebSocket frame (RFC 6455 §5.2) where it lies: a whole, unfragmented message
- * within one chunk of the socket.
+ * A fast path that reads the most common WebSocket frame (RFC 6455 §5.2) in place: a complete,
+ * unfragmented message within one chunk from the socket.
  *
- * The `ws` library makes several buffers and an event for each frame, and unmasks byte by byte.
- * That costs more than a small call. The library still gets all other bytes: control frames,
- * fragments, frames that span chunks, and everything invalid or too large. So it alone decides what
- * is an error. A test compares both ways.
+ * The `ws` library creates several buffers and an event for each frame, and unmasks byte by byte,
+ * which costs more than a small call does. The library still gets all other bytes: control frames,
+ * fragments, frames that span chunks, and everything invalid or too large. It therefore remains the
+ * only code that decides what is an error. A test compares the two paths.
  */
 import { Writable } from 'node:stream'
 import { applyMask } from './masking.ts'
 
 export interface MessageSink {
-  /** The payload of a message is in `chunk`, from `start` to `end`. */
+  /** Called with each message. Its payload is the bytes of `chunk` from `start` to `end`. */
   received(chunk: Buffer, start: number, end: number, isText: boolean): void
 }
 
 /**
- * The `Receiver` of the library, with its private state. A version that lacks a part of it gets all
- * bytes; frame-reader.test.ts then fails.
+ * The `Receiver` of the `ws` library, including its private state. If a version of the library
+ * lacks one of these members, the fast path is disabled and frame-reader.test.ts fails.
  */
 export interface LibraryReceiver extends Writable {
   readonly _isServer: boolean
@@ -30,7 +30,7 @@ export interface LibraryReceiver extends Writable {
   _mask: Buffer
   _maxPayload: number
   sink?: MessageSink
-  /** Takes so many of the bytes that wait. */
+  /** Removes `length` bytes from the receiver's buffered input and returns them. */
   consume(length: number): Buffer
 }
 
@@ -47,21 +47,24 @@ const PRIVATE_MEMBERS: readonly (keyof LibraryReceiver)[] = [
   'consume',
 ]
 
-/** States of the receiver: it waits for the first bytes of a frame, or for its payload. */
+/**
+ * The receiver's states while it waits for the first bytes of a frame, and while it waits for the
+ * payload.
+ */
 const AWAITS_HEADER = 0
 const AWAITS_PAYLOAD = 4
 const OPCODE_CLOSE = 8
-/** FIN, no extension bits, and the opcode. */
+/** The first byte of an unfragmented data frame: the FIN bit, no extension bits, and the opcode. */
 const WHOLE_TEXT = 0x81
 const WHOLE_BINARY = 0x82
 const MASKED = 0x80
 const LENGTH_16 = 126
-/** The library does not unmask with a key of zeros. */
+/** An all-zero masking key, for which the library skips unmasking. */
 const NO_MASK = Buffer.alloc(4)
 
 /**
- * From now on, common frames reach `sink` without the receiver. The receiver must emit its messages
- * synchronously, to keep their order.
+ * Installs the fast path, so that common frames go to `sink` and bypass the receiver. The receiver
+ * must emit its own messages synchronously, so that messages stay in order.
  */
 export function readAheadOf(receiver: LibraryReceiver, sink: MessageSink): void {
   if (!PRIVATE_MEMBERS.every((name) => name in receiver)) return
@@ -70,7 +73,10 @@ export function readAheadOf(receiver: LibraryReceiver, sink: MessageSink): void 
   receiver.consume = consume
 }
 
-/** Unmasks the payloads that the library collects, a word at a time. */
+/**
+ * Replaces the library's `consume` in order to unmask the payloads that the library collects a word
+ * at a time.
+ */
 function consume(this: LibraryReceiver, length: number): Buffer {
   const bytes = (Object.getPrototypeOf(this) as LibraryReceiver).consume.call(this, length)
   if (this._state === AWAITS_PAYLOAD && this._masked) {
@@ -106,7 +112,10 @@ function isBetweenMessages(receiver: LibraryReceiver): boolean {
   )
 }
 
-/** Returns where the first frame begins that is left to the library. */
+/**
+ * Delivers the frames that the fast path can handle, and returns the offset of the first frame that
+ * is left to the library.
+ */
 function readFrames(receiver: LibraryReceiver, chunk: Buffer, from: number): number {
   const maskBit = receiver._isServer ? MASKED : 0
   let at = from
@@ -122,7 +131,7 @@ function readFrames(receiver: LibraryReceiver, chunk: Buffer, from: number): num
     }
     if (maskBit !== 0) start += 4
     const end = start + length
-    // The limit is read anew each time: a message can change it.
+    // The limit is read again for each frame, because handling a message can change it.
     if (end > chunk.length || length > receiver._maxPayload) break
     if (maskBit !== 0) applyMask(chunk, start, end, chunk.readInt32LE(start - 4))
     receiver.sink?.received(chunk, start, end, first === WHOLE_TEXT)

@@ -1,10 +1,10 @@
-/** Masks of frames that a client sends (RFC 6455 §5.3). */
+/** Masking for the WebSocket frames that a client sends (RFC 6455 §5.3). */
 import { randomFillSync } from 'node:crypto'
 import { BATCH_BYTES } from '../turn-writer.ts'
 
 /**
- * XORs the bytes from `start` to `end` with the four bytes of `key` (first byte lowest), most of
- * them a word at a time.
+ * XORs the bytes from `start` to `end` with the four bytes of the little-endian `key`. All but the
+ * last few bytes are processed a word at a time.
  */
 export function applyMask(target: Buffer, start: number, end: number, key: number): void {
   const view = viewOf(target)
@@ -16,7 +16,10 @@ export function applyMask(target: Buffer, start: number, end: number, key: numbe
 let lastTarget: Buffer | undefined
 let lastView: DataView | undefined
 
-/** The frames of one read or write share a view. A large buffer is not kept alive for that. */
+/**
+ * Returns a DataView of the buffer. The last view is cached, so that the frames of one read or
+ * write share it. Large buffers are not cached, because that would keep them in memory.
+ */
 function viewOf(target: Buffer): DataView {
   if (target === lastTarget) return lastView as DataView
   const view = new DataView(target.buffer, target.byteOffset, target.length)
@@ -28,8 +31,8 @@ function viewOf(target: Buffer): DataView {
 }
 
 /**
- * Masks must be unpredictable to the page or program that chose the payload (RFC 6455 §10.3): they
- * come from a secure source, in bulk.
+ * Masking keys must be unpredictable to the application that chose the payload (RFC 6455 §10.3), so
+ * they are fetched in bulk from a secure random source.
  */
 const masks = new Int32Array(2048)
 let masksUsed = masks.length

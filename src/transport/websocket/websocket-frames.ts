@@ -1,15 +1,16 @@
 /**
- * WebSocket data frames (RFC 6455 §5.2) as this transport sends them: one unfragmented,
- * uncompressed binary frame a message.
+ * Encodes WebSocket data frames (RFC 6455 §5.2). This transport sends each message as one
+ * unfragmented, uncompressed binary frame.
  *
- * Servers send unmasked frames, clients masked ones. The WebSocket library writes the control
- * frames. Because each frame is written whole, the two writers never mix.
+ * Servers send unmasked frames and clients send masked ones. The WebSocket library writes the
+ * control frames. Each frame is written in one piece, so the output of the two writers never
+ * interleaves within a frame.
  */
 
 import type { Framing } from '../turn-writer.ts'
 import { applyMask, nextMask } from './masking.ts'
 
-/** FIN and opcode 2. */
+/** The first byte of a frame, with the FIN bit and opcode 2 (binary). */
 const BINARY_FRAME = 0x82
 const MASKED = 0x80
 const LENGTH_16 = 126
@@ -44,7 +45,10 @@ export const clientFraming: Framing = {
   },
 }
 
-/** 2, 4 or 10; 0 when that depends on a byte count that is not known yet. */
+/**
+ * Returns the header size without the masking key: 2, 4 or 10 bytes. Returns 0 if the size depends
+ * on a byte count that is not known yet.
+ */
 function headerBytes(text: string, bytes: number): number {
   if (bytes > 0xffff) return 10
   if (bytes >= 0) return bytes <= 125 ? 2 : 4

@@ -87,8 +87,8 @@ interface WebSocketInit extends ConnectionInit {
 }
 
 /**
- * A library socket with a reference to our connection, so that listeners are shared functions
- * instead of five closures each.
+ * A `ws` socket with a reference to our connection. This lets the event listeners be shared
+ * functions instead of five closures per connection.
  */
 class OwnedWebSocket extends WebSocket {
   connection: WebSocketConnection | undefined = undefined
@@ -113,8 +113,8 @@ const SUBPROTOCOL = 'mpreg'
 
 const SILENT = -1
 /**
- * Pings in a row that are left out because messages arrive. The next one is sent all the same: it
- * measures the round trip.
+ * The maximum number of consecutive pings that are skipped because messages are arriving. The next
+ * ping is sent anyway, to measure the round-trip time.
  */
 const PINGS_SKIPPED_MAX = 8
 
@@ -126,12 +126,15 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   #receivedBytesMax: number
   #pingDueMs: number
   /**
-   * When the pong for the last keep-alive ping is overdue. 0: none is awaited, and a message has
-   * come since; {@link SILENT}: none has.
+   * The deadline for the pong to the last keep-alive ping. When no pong is awaited, the value is 0
+   * if a message has arrived since the last pong or skipped ping, and {@link SILENT} if none has.
    */
   #pongDueMs = SILENT
   #pingsSkipped = 0
-  /** When the last keep-alive ping was sent, by the clock; NaN once it was answered. */
+  /**
+   * The monotonic clock time at which the last keep-alive ping was sent, or NaN once it has been
+   * answered.
+   */
   #pingSentMs = Number.NaN
   #pings: Map<string, () => void> | undefined
   /** Whether the message that is being delivered came as text, and not as binary. */
@@ -152,15 +155,19 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     this.#pingDueMs = context.keepAlive.add(this)
   }
 
-  /** Sending ends as soon as a close frame was sent or received: nothing may follow one. */
+  /**
+   * The connection counts as closed as soon as a close frame has been sent or received, because no
+   * message may follow one.
+   */
   override get isOpen(): boolean {
     return super.isOpen && this.#ws.readyState === WebSocket.OPEN
   }
 
   receiveUpTo(bytesMax: number): void {
     this.#receivedBytesMax = bytesMax
-    // The library sets the limit only when it creates a socket. The limit must apply to the length
-    // in a frame's header, before the bytes arrive.
+    // The library sets its limit only when it creates a socket, so its private field is changed
+    // here. The limit must be checked against the length in the frame header, before the payload
+    // arrives.
     this.#ws.receiver._maxPayload = bytesMax
   }
 
@@ -200,8 +207,8 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   sweep(nowMs: number): void {
     if (!this.isOpen) return
     if (this.isPaused) {
-      // Pongs may be waiting unread behind requests while reading is paused: only the progress of
-      // our own writing counts.
+      // While reading is paused, pongs may be waiting unread behind requests. The connection is
+      // then judged only by whether our writes make progress.
       this.#pongDueMs = SILENT
       this.sweepStall(nowMs)
       return
@@ -224,7 +231,10 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     }
   }
 
-  /** Close reason after a missing pong. A peer with a full receive buffer has stopped reading. */
+  /**
+   * Builds the error for a missing pong. If much data is also buffered for the peer, it has stopped
+   * reading and is reported as a slow consumer.
+   */
   #missingPongError(): Error {
     const waiting = this.bufferedBytes
     if (waiting < UNREAD_BYTES)
@@ -260,7 +270,10 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     done()
   }
 
-  /** Clients of this package read the limit in it. */
+  /**
+   * The close reason for an oversized message. The clients in this package parse the limit from
+   * this text.
+   */
   get tooLarge(): string {
     return `Message too large: over ${this.#receivedBytesMax} bytes`
   }
@@ -336,17 +349,14 @@ function onClose(this: WebSocket, code: number, reason: Buffer): void {
 /** The options of a listener, without those of the server that listens. */
 export type UpgradeOptions = Omit<ListenOptions, 'host' | 'port' | 'tls'>
 
-/** Makes connections of the upgrade requests of an HTTP server. */
+/** Turns the upgrade requests of an HTTP server into connections. */
 export interface Upgrades {
   readonly connections: AcceptedConnections
-  /**
-   * Takes the arguments of the server's `upgrade` event, and answers with a connection or a
-   * refusal.
-   */
+  /** Handles the server's `upgrade` event by either accepting or refusing the connection. */
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
 }
 
-/** The options of a listener that each of its connections gets. */
+/** The listener state that is needed to set up each accepted connection. */
 interface Accepting {
   readonly context: TransportContext
   readonly options: UpgradeOptions
@@ -405,7 +415,7 @@ export function acceptUpgrades(
 
 async function createServer(protocol: 'ws' | 'wss', { tls }: ListenOptions): Promise<Server> {
   const httpOptions = {
-    // A request that never ends would hold its socket for ever.
+    // Without these timeouts, a request that never completes would hold its socket for ever.
     headersTimeout: HANDSHAKE_TIMEOUT_MS,
     requestTimeout: HANDSHAKE_TIMEOUT_MS,
     connectionsCheckingInterval: HANDSHAKE_TIMEOUT_MS / 2,
@@ -420,7 +430,7 @@ async function createServer(protocol: 'ws' | 'wss', { tls }: ListenOptions): Pro
   )
 }
 
-/** Answers the handshake of a client, with a connection or a refusal. */
+/** Answers a client's handshake by either accepting or refusing the connection. */
 function upgrade(
   accepting: Accepting,
   sockets: WebSocketServer,
@@ -455,11 +465,14 @@ interface Handshake {
   readonly request: IncomingMessage
   readonly socket: Socket
   readonly head: Buffer
-  /** Of the request, those that are needed later. */
+  /** The request headers that are still needed after the handshake. */
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** Refuses a connection for which there is no room. */
+/**
+ * Refuses the connection and returns true if the listener is closing or has reached its connection
+ * limit.
+ */
 function isFull({ connections, context, options }: Accepting, socket: Socket): boolean {
   if (connections.isClosing) refuse(context, socket, 503, 'shutting down')
   else if (connections.size >= (options.connectionsMax ?? CONNECTIONS_MAX))
@@ -508,7 +521,7 @@ function refuse(
   socket.end(refusalResponse(status, reason), () => socket.destroy())
 }
 
-/** The library has it, but its types do not yet. */
+/** The `ws` library supports this option, but its type definitions do not include it yet. */
 interface WithCloseTimeout {
   readonly closeTimeout: number
 }
@@ -525,8 +538,8 @@ function onPlainRequest(_request: IncomingMessage, response: ServerResponse): vo
 }
 
 /**
- * Headers of the handshake itself. They are not needed later, and thousands of idle connections
- * would keep them.
+ * Headers that matter only during the handshake. They are discarded, so that thousands of idle
+ * connections do not keep them in memory.
  */
 const FORGOTTEN_HEADERS = new Set([
   'host',
@@ -639,7 +652,7 @@ function deniedError(url: string, status: number): AccessDeniedError {
   return new AccessDeniedError(message, status)
 }
 
-/** The meaning of the status of a refused connection. */
+/** Explanations for the HTTP status codes of a refused connection. */
 const DENIALS: Readonly<Record<number, string>> = {
   401: 'it requires a valid token or API key',
   403: 'it does not accept web pages from this origin',

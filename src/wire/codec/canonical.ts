@@ -1,14 +1,15 @@
 /**
- * Canonical text: the one form of a JSON document for digests and signatures.
+ * Produces the canonical text of a JSON document, which is used for digests and signatures.
  *
- * Keys sorted by code point at every level, no blanks, everything outside printable ASCII as
- * `\uXXXX`. Integers print as digits, floats as {@link canonicalFloat}; a float without fraction is
- * given as `float(1)`, since a JavaScript number does not show the difference.
+ * Keys are sorted by code point at every level, there is no whitespace, and characters outside
+ * printable ASCII are escaped as `\uXXXX`. Integers are written as digits, and floats by
+ * {@link canonicalFloat}. A float without a fraction must be passed as `float(1)`, because a
+ * JavaScript number does not distinguish it from an integer.
  */
 import { isPlainText, RawJson } from './json.ts'
 import { scanArray, scanObject, valueText } from './json-scan.ts'
 
-/** @throws TypeError for values without a JSON form */
+/** @throws {TypeError} If a value cannot be represented in JSON. */
 export function canonicalJson(value: unknown): string {
   if (value instanceof RawJson) return canonicalText(value.text.trim())
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`
@@ -36,14 +37,14 @@ export function canonicalJson(value: unknown): string {
   }
 }
 
-/** Whether a value says by itself what it is in JSON, as a Date does. */
+/** Returns whether a value has a `toJSON` method, as a Date does. */
 export function hasOwnForm(value: object): value is { toJSON(): unknown } {
   return 'toJSON' in value && typeof value.toJSON === 'function'
 }
 
 /**
- * The same for a document that is still text: the spelling of its numbers shows whether they are
- * integers or floats.
+ * Canonicalises a document that is still JSON text. The spelling of each number shows whether it is
+ * an integer or a float.
  */
 function canonicalText(text: string): string {
   switch (text[0]) {
@@ -68,7 +69,7 @@ function canonicalText(text: string): string {
   }
 }
 
-/** @param textOf undefined leaves the member out */
+/** @param textOf Returns the text of a member's value, or undefined to omit the member. */
 function canonicalMembers(keys: string[], textOf: (key: string) => string | undefined): string {
   let members = ''
   for (const key of keys.sort(compareCodePoints)) {
@@ -79,10 +80,10 @@ function canonicalMembers(keys: string[], textOf: (key: string) => string | unde
 }
 
 /**
- * Shortest digits that read back the same, always with a fraction or an exponent: positional for
- * decimal exponents from -4 to 15, else scientific with a sign and at least two exponent digits
- * (`1e-05`).
- * @throws TypeError for NaN and infinities
+ * Formats a float with the shortest digits that round-trip, always with a fraction or an exponent.
+ * Decimal exponents from -4 to 15 use positional notation. All others use scientific notation with
+ * a sign and at least two exponent digits (`1e-05`).
+ * @throws {TypeError} If the value is NaN or infinite.
  */
 export function canonicalFloat(value: number): string {
   if (!Number.isFinite(value)) throw new TypeError(`${value} has no canonical form`)
@@ -93,7 +94,10 @@ export function canonicalFloat(value: number): string {
   return text.includes('.') ? text : `${text}.0`
 }
 
-/** UTF-16 order differs from code point order only where surrogates meet U+E000 to U+FFFF. */
+/**
+ * Compares two strings by Unicode code point. This differs from UTF-16 order only where a surrogate
+ * is compared with U+E000 to U+FFFF.
+ */
 export function compareCodePoints(a: string, b: string): number {
   if (a === b) return 0
   const length = Math.min(a.length, b.length)
@@ -118,7 +122,10 @@ function ascii(text: string): string {
   )
 }
 
-/** The order in which nodes, and what they offer, are listed. */
+/**
+ * Compares by cluster id and then by node id, which is the order in which nodes and their catalog
+ * entries are listed.
+ */
 export function byClusterAndNode(
   a: { readonly cluster_id: string; readonly node_id: string },
   b: { readonly cluster_id: string; readonly node_id: string },

@@ -1,9 +1,9 @@
 /**
- * Ed25519 (RFC 8032) and SHA-256 by the platform, as signed records of the fabric have them:
- * synchronous, keys and signatures as hex of the raw bytes.
+ * Ed25519 (RFC 8032) and SHA-256 for the fabric's signed records, using the platform's crypto. The
+ * API is synchronous, and keys and signatures are their raw bytes in hex.
  *
- * Making a key object of raw bytes costs about a third of a verification, so the objects of the
- * keys used last are kept.
+ * Creating a key object from raw bytes costs about a third as much as a verification, so the most
+ * recently used key objects are cached.
  */
 import {
   createHash,
@@ -15,8 +15,8 @@ import {
 } from 'node:crypto'
 
 /**
- * What stands before the 32 bytes of a seed in PKCS #8, and before those of a public key in SPKI
- * (RFC 8410), hex.
+ * The DER prefixes, in hex, that precede the 32 bytes of a seed in PKCS #8 and of a public key in
+ * SPKI (RFC 8410).
  */
 const SEED_PREFIX = '302e020100300506032b657004220420'
 const PUBLIC_PREFIX = '302a300506032b6570032100'
@@ -25,24 +25,30 @@ const PUBLIC_PREFIX_BYTES = PUBLIC_PREFIX.length / 2
 const KEY = /^[0-9a-f]{64}$/i
 const SIGNATURE = /^[0-9a-f]{128}$/i
 
-/** Key objects kept of each kind. Keys inside messages of strangers pass through the same cache. */
+/**
+ * The number of private and of public key objects that are cached. Keys in messages from unknown
+ * senders go through the same cache.
+ */
 const KEY_OBJECTS_MAX = 1024
 
 export interface Ed25519 {
   sha256Hex(bytes: Uint8Array): string
-  /** @throws TypeError when the seed is not 32 bytes in hex */
+  /** @throws {TypeError} If the seed is not 32 bytes in hex. */
   ed25519PublicKey(seedHex: string): string
   /**
-   * Signature of the text's UTF-8 bytes.
-   * @throws TypeError when the seed is not 32 bytes in hex
+   * Signs the UTF-8 bytes of the text.
+   * @throws {TypeError} If the seed is not 32 bytes in hex.
    */
   ed25519Sign(seedHex: string, text: string): string
   /**
-   * False for anything that is not a valid signature, malformed keys and signatures included; never
-   * throws.
+   * Returns whether the signature is valid. It never throws, and returns false for a malformed key
+   * or signature.
    */
   ed25519Verify(publicKeyHex: string, signatureHex: string, text: string): boolean
-  /** The same in another thread: for many signatures at once, on a machine with several cores. */
+  /**
+   * Like `ed25519Verify`, but runs on another thread. Use it to verify many signatures at once on a
+   * machine with several cores.
+   */
   ed25519VerifyApart(publicKeyHex: string, signatureHex: string, text: string): Promise<boolean>
 }
 
@@ -109,13 +115,13 @@ export function createEd25519({
   }
 }
 
-/** The seed is never quoted: it is a secret. */
+/** Validates a seed. The error never quotes the seed, because it is a secret. */
 function checkedSeed(seedHex: string): string {
   if (!KEY.test(seedHex)) throw new TypeError('an Ed25519 seed is 32 bytes in hex: 64 digits')
   return seedHex.toLowerCase()
 }
 
-/** Remembers what `make` made for the names used last. */
+/** Wraps `make` in an LRU cache with at most `max` entries. */
 function keepLatest(max: number, make: (name: string) => KeyObject): (name: string) => KeyObject {
   const kept = new Map<string, KeyObject>()
   return (name) => {

@@ -1,6 +1,7 @@
 /**
- * Records inside other frames: one declaration gives the TypeScript type, the JSON Schema, a reader
- * that fills in defaults, and a writer that prints every number as its declared type.
+ * Declares the records that are embedded in frames. One declaration provides the TypeScript type,
+ * the JSON Schema, a reader that fills in defaults, and a writer that formats every number
+ * according to its declared type.
  *
  *     const link = record({ cluster_id: text(''), latency_ms: float(0),
  *       bandwidth_mbps: nullable(int()) })
@@ -8,9 +9,9 @@
  *     link.write({ cluster_id: 'moss', latency_ms: 3, bandwidth_mbps: null })
  *     // {"cluster_id":"moss","latency_ms":3.0,"bandwidth_mbps":null}
  *
- * Reading is as lenient as the protocol asks: unknown members are ignored, an absent or null member
- * takes its default. For any other invalid member it throws {@link FrameError} with the member's
- * path.
+ * The reader is as lenient as the protocol requires: it ignores unknown members and uses the
+ * default for an absent or null member. For any other invalid member it throws a {@link FrameError}
+ * with the member's path.
  */
 import { type TObject, type TSchema, Type } from 'typebox'
 import { copiedText, isObject, type VectorClock } from '../../base/index.ts'
@@ -19,27 +20,27 @@ import { compareCodePoints } from './canonical.ts'
 import { encodeJson, floatText, isLossy, RawJson } from './json.ts'
 import { memberStarts, scanArray, scanObject, valueText } from './json-scan.ts'
 
-/** The reader's context besides the value. */
+/** The context that a field's reader gets in addition to the value. */
 export interface Reading {
-  /** The text the value was parsed from; `at` positions point into it. */
+  /** The JSON text from which the value was parsed. The `at` positions are indexes into it. */
   readonly text: string
-  /** Receiver's clock, Unix seconds: default of every time stamp. */
+  /** The receiver's current time in Unix seconds, which is the default for absent timestamps. */
   readonly now: number
-  /** Receives a message for every list element that was left out. */
+  /** Collects an error for every invalid list element that was skipped. */
   readonly dropped: FrameError[]
 }
 
 export interface Field<T> {
-  /** The member as this node writes it. */
+  /** The JSON Schema of the member as this node writes it. */
   readonly schema: TSchema
   /** True when the reader needs the position of the value in the text. */
   readonly usesText: boolean
   /**
-   * @param value undefined when absent.
-   * @throws FrameError
+   * @param value The parsed value, or undefined if the member is absent.
+   * @throws {FrameError} If the value is invalid.
    */
   read(value: unknown, reading: Reading, at: number): T
-  /** JSON text; undefined leaves the member out. */
+  /** Returns the JSON text of the value, or undefined to omit the member. */
   write(value: T): string | undefined
 }
 
@@ -105,12 +106,15 @@ export function record<F extends Fields>(fields: F): RecordField<Flat<Members<F>
   }
 }
 
-/** The members a record knows, in order. */
+/** Returns the names of a record's members, in declaration order. */
 export function memberNames({ schema }: RecordField<unknown>): string[] {
   return Object.keys((schema as TObject).properties)
 }
 
-/** The record made of defaults when absent. */
+/**
+ * Makes a record optional. An absent or null record is read as one in which every member has its
+ * default.
+ */
 export function defaulted<T>(field: RecordField<T>): RecordField<T> {
   return {
     ...field,
@@ -121,7 +125,10 @@ export function defaulted<T>(field: RecordField<T>): RecordField<T> {
   }
 }
 
-/** Invalid elements are left out and reported, so that one of them does not void the others. */
+/**
+ * An array field. Invalid elements are skipped and reported, so that one bad element does not
+ * invalidate the others.
+ */
 export function list<T>(element: Field<T>): RecordField<readonly T[]> {
   return {
     schema: Type.Array(element.schema),
@@ -148,7 +155,8 @@ export function list<T>(element: Field<T>): RecordField<readonly T[]> {
 }
 
 /**
- * An object with free keys and members of one kind. A key may be anything, `__proto__` included.
+ * An object with arbitrary keys whose values all have the same type. Any key is allowed, including
+ * `__proto__`.
  */
 export function mapOf<T>(member: Field<T>): RecordField<Readonly<Record<string, T>>> {
   return {
@@ -188,7 +196,10 @@ export function nullable<T>(field: Field<T>): Field<T | null> {
   }
 }
 
-/** For objects that several receivers get: the text is written once. */
+/**
+ * Caches the JSON text of each object, so that an object sent to several receivers is serialised
+ * only once.
+ */
 export function writtenOnce<T extends object>(field: RecordField<T>): RecordField<T> {
   const texts = new WeakMap<T, string>()
   return {
@@ -203,7 +214,7 @@ export function writtenOnce<T extends object>(field: RecordField<T>): RecordFiel
   }
 }
 
-/** Left out when absent; null counts as absent. */
+/** An optional field, which is omitted when its value is undefined. A null is read as absent. */
 export function omittable<T>(field: Field<T>): Field<T | undefined> {
   return {
     schema: Type.Optional(field.schema),
@@ -222,7 +233,7 @@ function scalar<T>(
   return { schema, usesText: false, read, write }
 }
 
-/** A string. Without `otherwise` it may not be absent. */
+/** A string field. It is required unless `otherwise` gives a default. */
 export function text(otherwise?: string): RecordField<string> {
   return scalar(
     Type.String(),
@@ -235,10 +246,10 @@ export function text(otherwise?: string): RecordField<string> {
   )
 }
 
-/** Ids are keys of many tables that are kept. */
+/** The length of ids is limited because they are used as keys in many long-lived tables. */
 const ID_CHARACTERS_MAX = 1024
 
-/** A string that may be neither absent, nor empty, nor of any length. */
+/** A required, non-empty string of at most ID_CHARACTERS_MAX characters. */
 export const id: RecordField<string> = scalar(
   Type.String({ minLength: 1, maxLength: ID_CHARACTERS_MAX }),
   (value) => {
@@ -251,7 +262,7 @@ export const id: RecordField<string> = scalar(
   encodeJson,
 )
 
-/** A string or null; an empty string, and anything that is no string, reads as null. */
+/** A string or null. An empty string, or any value that is not a string, is read as null. */
 export const textOrNull: RecordField<string | null> = scalar(
   Type.Union([Type.String(), Type.Null()]),
   (value) => (typeof value === 'string' && value !== '' ? value : null),
@@ -259,8 +270,8 @@ export const textOrNull: RecordField<string | null> = scalar(
 )
 
 /**
- * An integer; fractions are cut off, numeric strings accepted. Without `otherwise` it may not be
- * absent.
+ * An integer field. Fractions are truncated and numeric strings are accepted. It is required unless
+ * `otherwise` gives a default.
  */
 export function int(otherwise?: number): RecordField<number> {
   return scalar(
@@ -275,7 +286,7 @@ export function int(otherwise?: number): RecordField<number> {
   )
 }
 
-/** An integer that may not be negative. */
+/** A non-negative integer field. */
 export function natural(otherwise?: number): RecordField<number> {
   const whole = int(otherwise)
   return {
@@ -290,14 +301,17 @@ export function natural(otherwise?: number): RecordField<number> {
 }
 
 /**
- * A number that always prints with a fraction or an exponent. Without `otherwise` it may not be
- * absent.
+ * A number field that is always written with a fraction or an exponent. It is required unless
+ * `otherwise` gives a default.
  */
 export function float(otherwise?: number): RecordField<number> {
   return scalar(Type.Number(), (value) => readNumber(value, otherwise), floatText)
 }
 
-/** A time stamp in Unix seconds, the receiver's clock plus `laterSeconds` when absent. */
+/**
+ * A timestamp in Unix seconds. If absent, it defaults to the receiver's current time plus
+ * `laterSeconds`.
+ */
 export function time(laterSeconds = 0): RecordField<number> {
   return scalar(
     Type.Number(),
@@ -319,7 +333,8 @@ export function bool(otherwise?: boolean): RecordField<boolean> {
 }
 
 /**
- * One of some words. Without `otherwise` it may not be absent; an unknown word is always refused.
+ * A string field that must be one of `words`. It is required unless `otherwise` gives a default. An
+ * unknown word is always rejected.
  */
 export function oneOf<const T extends string>(words: readonly T[], otherwise?: T): RecordField<T> {
   return scalar(
@@ -336,14 +351,14 @@ export function oneOf<const T extends string>(words: readonly T[], otherwise?: T
   )
 }
 
-/** A discriminating member: always written, and must be there when read. */
+/** A discriminator field with a fixed value. It is always written, and is required when reading. */
 export function literal<const T extends string>(word: T): RecordField<T> {
   return oneOf([word])
 }
 
 /**
- * An array of strings in their order. Anything but an array reads as empty; elements that are no
- * strings are left out.
+ * An ordered array of strings. A value that is not an array is read as empty, and elements that are
+ * not strings are skipped.
  */
 export const texts: RecordField<readonly string[]> = scalar(
   Type.Array(Type.String()),
@@ -352,8 +367,8 @@ export const texts: RecordField<readonly string[]> = scalar(
 )
 
 /**
- * A set of strings: a list or a single scalar; empty members are left out; printed in code point
- * order.
+ * A set of strings. It is read from a list or a single scalar, skipping empty members, and is
+ * written in code point order.
  */
 export const textSet: RecordField<readonly string[]> = scalar(
   Type.Array(Type.String()),
@@ -383,8 +398,8 @@ export const rawObject: RecordField<RawJson> = {
 }
 
 /**
- * The same in records that outlive their frame: the text is a copy, since a slice would keep the
- * whole frame in memory.
+ * Like `rawObject`, for records that outlive their frame. The text is copied, because a substring
+ * would keep the whole frame in memory.
  */
 export const keptObject: RecordField<RawJson> = {
   ...rawObject,
@@ -403,9 +418,9 @@ export const rawArray: RecordField<RawJson> = {
 export type Scalar = string | number | boolean | RawJson
 
 /**
- * An object of scalars: null members are left out, arrays and objects become their JSON text.
- * Numbers keep their lexemes. Catalogs keep these for as long as a node lives, so what is cut out
- * of the frame is copied.
+ * An object whose values are scalars. Null members are omitted, arrays and objects are replaced by
+ * their JSON text, and numbers keep their original spelling. Catalogs keep these objects for the
+ * lifetime of a node, so any text taken from the frame is copied.
  */
 export const scalars: RecordField<Readonly<Record<string, Scalar>>> = {
   schema: Type.Record(Type.String(), Type.Union([Type.String(), Type.Number(), Type.Boolean()])),
@@ -427,7 +442,7 @@ export const scalars: RecordField<Readonly<Record<string, Scalar>>> = {
 
 const counters = mapOf(natural())
 
-/** A vector clock: node ids, none empty, with their counters. */
+/** A vector clock, which maps non-empty node ids to their counters. */
 export const clock: RecordField<VectorClock> = {
   ...counters,
   read(value, reading, at) {
@@ -439,7 +454,7 @@ export const clock: RecordField<VectorClock> = {
 
 const NUMERIC = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?\s*$/
 
-/** A number, or a string that spells one. */
+/** Returns whether the value is a number or a numeric string. */
 export function isNumeric(value: unknown): boolean {
   return typeof value === 'number' || (typeof value === 'string' && NUMERIC.test(value))
 }
@@ -469,8 +484,8 @@ function kindOf(value: unknown): string {
 }
 
 /**
- * The same error, reported from one level further out. Anything but a {@link FrameError} is a bug,
- * and is thrown on.
+ * Returns the error with `member` prepended to its path. Any error other than a {@link FrameError}
+ * is a bug and is rethrown.
  */
 function locate(error: unknown, member: string | number): FrameError {
   if (!(error instanceof FrameError)) throw error
@@ -490,8 +505,8 @@ function sortedSet(values: readonly string[]): string[] {
 }
 
 /**
- * Reads a frame that is a record itself.
- * @throws FrameError
+ * Reads a whole frame as one record.
+ * @throws {FrameError} If the frame is invalid.
  */
 export function readFrame<T>(record: Field<T>, frame: unknown, text: string, now: number): T {
   return record.read(frame, { text, now, dropped: [] }, 0)
@@ -499,7 +514,7 @@ export function readFrame<T>(record: Field<T>, frame: unknown, text: string, now
 
 /**
  * Reads the member `name` of a parsed frame.
- * @throws FrameError
+ * @throws {FrameError} If the member is invalid.
  */
 export function readMember<T>(field: Field<T>, frame: object, name: string, reading: Reading): T {
   try {

@@ -1,6 +1,6 @@
 /**
- * Finds values in a JSON text without parsing it. All positions are string indexes, and
- * `JSON.parse` has accepted the text before.
+ * Locates values in JSON text without parsing it. All positions are string indexes. The text must
+ * already have been accepted by `JSON.parse`.
  */
 
 const QUOTE = 34
@@ -24,8 +24,9 @@ export function skipSpace(text: string, at: number): number {
 }
 
 /**
- * Index after the string that starts at `at`.
- * @param unended what to answer for a string without an end; default: it throws
+ * Returns the index just past the string that starts at `at`.
+ * @param unended The index to return if the string is unterminated. Without it, an unterminated
+ *   string causes an exception.
  */
 export function skipString(text: string, at: number, unended?: number): number {
   let end = text.indexOf('"', at + 1)
@@ -40,7 +41,7 @@ export function skipString(text: string, at: number, unended?: number): number {
   return unended
 }
 
-/** Index after the value that starts at `at`. */
+/** Returns the index just past the value that starts at `at`. */
 export function skipValue(text: string, at: number): number {
   const first = text.charCodeAt(at)
   if (first === QUOTE) return skipString(text, at)
@@ -68,8 +69,8 @@ export function skipValue(text: string, at: number): number {
 }
 
 /**
- * The scan began at a position without such a value, or the text is not JSON. That is a mistake of
- * the caller, and must not end in an endless loop.
+ * Thrown when the expected value does not start at the given position, or the text is not JSON.
+ * This is a bug in the caller, and throwing prevents an endless loop.
  */
 class ScanError extends Error {
   override readonly name = 'ScanError'
@@ -91,8 +92,8 @@ export function valueText(text: string, at: number): string {
 }
 
 /**
- * Calls `visit` with each member of the object at `at`: key, and the span of its value. Returns the
- * index after the object.
+ * Calls `visit` with the key and the value's span for each member of the object at `at`. Returns
+ * the index just past the object.
  */
 export function scanObject(
   text: string,
@@ -117,8 +118,8 @@ export function scanObject(
 }
 
 /**
- * Where the members of the object at `at` start; of a repeated key the last, which is the one that
- * counts.
+ * Returns the start index of each member's value in the object at `at`. For a duplicate key the
+ * last occurrence wins, as in `JSON.parse`.
  */
 export function memberStarts(text: string, at: number): Map<string, number> {
   const starts = new Map<string, number>()
@@ -148,8 +149,8 @@ export function scanArray(
 }
 
 /**
- * Text of the value that `path` leads to through objects; undefined when a step is missing or not
- * an object.
+ * Returns the text of the value at `path`, which is a list of object keys. Returns undefined if a
+ * key is missing or the path leads through a value that is not an object.
  */
 export function sliceAt(text: string, path: readonly string[]): string | undefined {
   let slice = text
@@ -168,8 +169,9 @@ export function sliceAt(text: string, path: readonly string[]): string | undefin
 }
 
 /**
- * Replaces strings (never keys) anywhere inside a JSON text; everything else keeps its lexemes.
- * `replacement` gets the decoded string and returns JSON text, or undefined to leave it.
+ * Replaces string values, but not keys, anywhere in a JSON text, and leaves all other text exactly
+ * as it is. `replacement` receives the decoded string and returns JSON text, or undefined to keep
+ * the string.
  */
 export function replaceStrings(
   text: string,

@@ -1,10 +1,11 @@
 /**
- * JSON as the fabric uses it: compact, UTF-8, and lossless for values that are only passed on.
+ * JSON encoding and parsing for the fabric. It is compact, uses UTF-8, and is lossless for values
+ * that are only forwarded.
  *
- * JavaScript's own round trip changes documents: `1.0` becomes `1`, integers beyond 2^53 lose
- * digits, integer-like keys are re-ordered. So arguments, results and payloads that a node echoes
- * or relays are kept as {@link RawJson}, a slice of the text they arrived in. Only code that needs
- * the value parses it.
+ * A plain JavaScript round trip changes documents: `1.0` becomes `1`, integers beyond 2^53 lose
+ * digits, and integer-like keys are reordered. Arguments, results and payloads that a node echoes
+ * or relays are therefore kept as {@link RawJson}, a slice of the text in which they arrived. Only
+ * code that needs the value parses it.
  */
 import { MpregError } from '../errors.ts'
 import { scanObject, skipSpace, skipString, skipValue } from './json-scan.ts'
@@ -30,12 +31,15 @@ export type JsonValue =
   | { [key: string]: JsonValue }
   | RawJson
 
-/** Deepest nesting this node emits: the limit of the strictest encoder of the fabric. */
+/**
+ * The maximum nesting depth that this node emits. It is the limit of the strictest encoder in the
+ * fabric.
+ */
 export const JSON_DEPTH_MAX = 253
 
 /**
- * A value without a JSON form. Its message becomes the last line of an RPC error's details, hence
- * the class name there.
+ * Thrown when a value cannot be represented in JSON. Its name is `TypeError` because the name and
+ * message become the last line of an RPC error's details.
  */
 export class EncodingError extends MpregError {
   override readonly name = 'TypeError'
@@ -43,35 +47,39 @@ export class EncodingError extends MpregError {
 }
 
 /**
- * Most nested values in one encoding. An object that contains another one twice, forty levels deep,
- * takes a few lines of code and has 2^40 values.
+ * The maximum number of deeply nested values in one encoding. A few lines of code can build an
+ * object that contains another one twice at each of forty levels, which would expand to 2^40
+ * values.
  */
 const DEEP_VALUES_MAX = 1_000_000
-/** Values are counted from this depth on: ordinary ones never reach it. */
+/**
+ * Only values nested deeper than this count towards DEEP_VALUES_MAX. Ordinary values never reach
+ * this depth.
+ */
 const DEEP = 16
 /**
- * More elements than any message has, in a list that may have been made by one assignment to
- * `length`.
+ * The maximum length of an array. No real message has this many elements, but a single assignment
+ * to `length` can create such an array.
  */
 const ELEMENTS_MAX = 50_000_000
 
 /**
- * Searching a text for characters to escape is four times as fast as `JSON.stringify`, so longer
- * texts without any are only put in quotes. A value is printed member by member if its members have
- * more characters than this on average.
+ * Searching a string for characters that need escaping is four times as fast as `JSON.stringify`,
+ * so strings longer than this that have none are simply put in quotes. A value is serialised member
+ * by member if its members average more characters than this.
  */
 const LONG_TEXT_CHARACTERS = 500
 
-/** An encoding has met a {@link RawJson}. */
+/** Set when the current encoding encounters a {@link RawJson}. */
 let rawSeen = false
 /**
- * Characters of the texts that {@link isPlain} has met, less {@link LONG_TEXT_CHARACTERS} for each
- * member.
+ * The total length of the strings that {@link isPlain} has seen, minus {@link LONG_TEXT_CHARACTERS}
+ * for each member.
  */
 let textSurplus = 0
 let deepSeen = 0
 
-/** One JSON value, kept as the text it arrived in (or is sent as). Immutable. */
+/** An immutable JSON value, kept as the text in which it arrived or will be sent. */
 export class RawJson {
   readonly text: string
 
@@ -80,16 +88,16 @@ export class RawJson {
   }
 
   /**
-   * The value as ordinary JavaScript; integers beyond 2^53 become `bigint`, so that no digit is
-   * lost.
+   * Parses the text into an ordinary JavaScript value. Integers beyond 2^53 become `bigint`, so
+   * that no digit is lost.
    */
   parse(): unknown {
     return parseJson(this.text)
   }
 
   /**
-   * Reached only when nested inside a value given to `JSON.stringify`; {@link encodeJson} then
-   * starts again with the slow way.
+   * Called only when this object is nested in a value passed to `JSON.stringify`.
+   * {@link encodeJson} then starts again on its slow path.
    */
   toJSON(): null {
     rawSeen = true
@@ -98,17 +106,17 @@ export class RawJson {
 }
 
 /**
- * A float that must keep its fraction on the wire: `float(1)` is sent as `1.0`, where a plain `1`
- * is sent as `1`.
+ * Marks a number as a float that must keep its fraction on the wire. `float(1)` is sent as `1.0`,
+ * whereas a plain `1` is sent as `1`.
  */
 export function float(value: number): RawJson {
   return new RawJson(floatText(value))
 }
 
 /**
- * Text of a float as the reference implementation prints it: shortest round-trip digits, always
- * with a fraction or an exponent, plain notation for 1e-5 <= |x| < 1e16. `null` for NaN and
- * infinities.
+ * Formats a float as the Python implementation does: with the shortest digits that round-trip,
+ * always with a fraction or an exponent, and in plain notation for 1e-5 <= |x| < 1e16. NaN and
+ * infinities become `null`.
  */
 export function floatText(value: number): string {
   if (!Number.isFinite(value)) return 'null'
@@ -120,8 +128,8 @@ export function floatText(value: number): string {
 }
 
 /**
- * Whether `JSON.stringify` prints a number as {@link floatText} does. Nearly all times have a
- * fraction, so for them it does.
+ * Returns whether `JSON.stringify` formats the number as {@link floatText} does. That is true of
+ * nearly all timestamps, because they have a fraction.
  */
 export function isPrintedAsFloat(value: number): boolean {
   const magnitude = Math.abs(value)
@@ -129,11 +137,11 @@ export function isPrintedAsFloat(value: number): boolean {
 }
 
 /**
- * JSON text of a result or payload. Sets become arrays, maps objects, dates ISO strings, `bigint`
- * integers of up to 64 bits, NaN and infinities `null`, `undefined` at the top `null`, lone
- * surrogates U+FFFD.
- * @throws EncodingError for functions, symbols, cycles, wider integers, and nesting beyond
- *   {@link JSON_DEPTH_MAX}.
+ * Encodes a result or payload as JSON text. Sets become arrays, maps become objects, dates become
+ * ISO strings, and a `bigint` of up to 64 bits becomes an integer. NaN, infinities and a top-level
+ * `undefined` become `null`, and lone surrogates become U+FFFD.
+ * @throws {EncodingError} For functions, symbols, cycles, integers wider than 64 bits, and nesting
+ *   deeper than {@link JSON_DEPTH_MAX}.
  */
 export function encodeJson(value: unknown): string {
   switch (typeof value) {
@@ -157,19 +165,19 @@ export function encodeJson(value: unknown): string {
 }
 
 /**
- * JSON text of an object whose members are values of their own: each may nest as deep as
- * {@link encodeJson} allows. Most are printed in one pass. A text that is joined from pieces would
- * be copied once more when it is first read.
+ * Encodes an object whose members are independent values, so each member may nest as deeply as
+ * {@link encodeJson} allows. Most objects are serialised in one pass, because a string concatenated
+ * from pieces would be copied again when it is first read.
  */
 export function encodeMembers(members: Readonly<Record<string, unknown>>): string {
   return encodeAt(members, -1)
 }
 
 /**
- * Encodes a value of a program that may share its frame with others: one invalid {@link RawJson}
- * would make all of them unreadable.
- * @param encode a function of this file, or one that ends with a call of it
- * @throws EncodingError
+ * Encodes an application's value and checks that any {@link RawJson} in it is valid JSON. The value
+ * may share a frame with others, and one invalid RawJson would make them all unreadable.
+ * @param encode An encoder from this file, or a function that calls one as its last step.
+ * @throws {EncodingError} If the value cannot be encoded or contains an invalid RawJson.
  */
 export function encodeValidated<T>(encode: (value: T) => string, value: T): string {
   rawSeen = false
@@ -199,23 +207,28 @@ function encodeString(value: string): string {
     : JSON.stringify(value)
 }
 
-/** Any character before the space. */
+/** Matches any control character below the space (U+0020). */
 const CONTROL = /[^ -\uffff]/
 
-/** Three searches, for one pattern with all of them is as slow as printing. */
+/**
+ * This uses three separate searches, because a single regular expression for all three is as slow
+ * as `JSON.stringify`.
+ */
 function needsEscapes(text: string): boolean {
   return text.includes('"') || text.includes('\\') || CONTROL.test(text)
 }
 
-/** Printable ASCII that JSON writes as it is: what ids and URLs are made of. */
+/**
+ * Matches printable ASCII that needs no escaping in JSON, which is what ids and URLs consist of.
+ */
 const PLAIN = /^[ !#-[\]-~]*$/
 
-/** Whether a text is not empty and all of it is {@link PLAIN}. */
+/** Returns whether the string is non-empty and matches {@link PLAIN}. */
 export function isPlainText(value: string): boolean {
   return value !== '' && PLAIN.test(value)
 }
 
-/** JSON text of an id or another short text, for frames that are printed piece by piece. */
+/** Encodes an id or another short string as JSON, for frames that are serialised piece by piece. */
 export function quoted(value: string): string {
   return PLAIN.test(value) ? `"${value}"` : encodeString(value)
 }
@@ -224,7 +237,7 @@ export function quotedOrNull(value: string | null): string {
   return value === null ? 'null' : quoted(value)
 }
 
-/** JSON text of a short list of such texts. */
+/** Encodes a short list of short strings as JSON. */
 export function listText(values: readonly string[]): string {
   if (values.length === 0) return '[]'
   let out = `[${quoted(values[0] as string)}`
@@ -233,8 +246,8 @@ export function listText(values: readonly string[]): string {
 }
 
 /**
- * True when `JSON.stringify` alone prints the value correctly (its output is searched for lone
- * surrogates).
+ * Returns true if `JSON.stringify` alone serialises the value correctly. The caller still searches
+ * its output for lone surrogates.
  */
 function isPlain(value: object, depth: number): boolean {
   if (depth > DEEP) {
@@ -272,7 +285,8 @@ function isPlainMember(member: unknown, depth: number): boolean {
 }
 
 /**
- * Prints member by member. For a value that {@link isPlain}, the text is that of `JSON.stringify`.
+ * The slow path, which serialises member by member. For a value that passes {@link isPlain}, the
+ * output is the same as that of `JSON.stringify`.
  */
 function encodeCarefully(value: unknown, depth: number): string {
   switch (typeof value) {
@@ -300,7 +314,7 @@ function countDeep(): void {
   }
 }
 
-/** Recognises what `JSON.rawJSON` makes. Not every browser has the two. */
+/** Recognises values created by `JSON.rawJSON`. Not every browser has these two functions. */
 const { isRawJSON: isNativeRaw } = JSON as { isRawJSON?: (value: unknown) => boolean }
 
 function encodeObject(value: object, depth: number): string {
@@ -338,9 +352,10 @@ function encodeObject(value: object, depth: number): string {
 }
 
 /**
- * Parses JSON for a consumer of the value: ordinary JavaScript, except that an integer beyond 2^53
- * becomes a `bigint`. One beyond 64 bits is a float everywhere on the wire, so it stays a number.
- * @throws SyntaxError
+ * Parses JSON for code that uses the value. The result is ordinary JavaScript, except that an
+ * integer beyond 2^53 becomes a `bigint`. An integer beyond 64 bits stays a number, because the
+ * wire format treats it as a float everywhere.
+ * @throws {SyntaxError} If the text is not valid JSON.
  */
 export function parseJson(text: string): unknown {
   if (text.includes('\\') && ESCAPED_KEY.test(text)) {
@@ -358,15 +373,16 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * A key written with an escape. V8 (seen in 13.6) confuses such a key with one of an earlier object
- * of the same shape, if that one reads like its spelling: after `{"a":1,"\\":1}` it reads
- * `{"a":1,"\n":2}` as another object with a backslash for a key. Keys without escapes are safe.
+ * Matches a key that contains an escape sequence, to work around a V8 bug (seen in 13.6). V8 can
+ * confuse such a key with a key of an earlier object of the same shape, if that earlier key matches
+ * the undecoded spelling. For example, after parsing `{"a":1,"\\":1}` it reads `{"a":1,"\n":2}` as
+ * another object with a backslash as its key. Keys without escapes are safe.
  */
 const ESCAPED_KEY = /\\.[^"\\]*"\s*:/s
 
 /**
- * Parses member by member, so that each key is parsed as a string of its own. `text` is valid JSON;
- * every character is read once.
+ * Parses member by member, so that each key is parsed as a separate string. `text` must be valid
+ * JSON. Each character is read once.
  */
 function parseMembers(text: string): unknown {
   let at = 0
@@ -378,7 +394,8 @@ function parseMembers(text: string): unknown {
     if (!nested || depth > JSON_DEPTH_MAX) {
       const start = at
       at = skipValue(text, at)
-      // A text has no keys, though the JSON written in it may look like one.
+      // Strings go directly to `JSON.parse`. A string has no keys, although JSON embedded in it may
+      // look like an escaped key.
       return nested || first === QUOTE
         ? JSON.parse(text.slice(start, at))
         : parseJson(text.slice(start, at))
@@ -411,7 +428,7 @@ function parseMembers(text: string): unknown {
     return Object.fromEntries(entries)
   }
 
-  /** Over the comma, if there is one. */
+  /** Skips the comma, if there is one. */
   function next(): void {
     at = skipSpace(text, at)
     if (text.charCodeAt(at) === COMMA) at = skipSpace(text, at + 1)
@@ -425,8 +442,8 @@ const INTEGER = /^-?\d+$/
 const LONG_DIGITS = 16
 
 /**
- * Whether that many digits stand in a row. Such a row contains a multiple of its length, so one
- * character in sixteen is tested.
+ * Returns whether the text has LONG_DIGITS consecutive digits. Such a run must include one of every
+ * sixteen positions, so only those positions are probed.
  */
 function hasLongInteger(text: string): boolean {
   for (let i = LONG_DIGITS - 1; i < text.length; i += LONG_DIGITS) {
@@ -445,22 +462,23 @@ function isDigit(code: number): boolean {
 }
 
 /**
- * Where a number may have an int/float distinction, too many digits or a sign of zero that a round
- * trip loses, or a key an array index or an escape.
+ * Matches text that a round trip might change. This is a number that could lose its int/float
+ * distinction, some of its digits or its negative zero, or a key that is an array index or contains
+ * an escape.
  */
 const SUSPECT =
   /\\.[^"\\]*"\s*:|(?:^|[:,[\s])-?(?:\d{16}|\d+[.eE])|(?:^|[:,[\s])-0|"(?:0|[1-9]\d{0,9})"\s*:/s
 const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 
 /**
- * False when a parsed value can not have come from a lossy text, whatever that was: it holds no
- * number, no key like an array index and none with a backslash. Looking at a few values is much
- * cheaper than {@link isLossy} on the frame they came in.
+ * Returns false if the parsed value certainly did not come from lossy text, because it contains no
+ * number, no key that looks like an array index and no key with a backslash. Checking a few values
+ * this way is much cheaper than running {@link isLossy} on their whole frame.
  */
 export function mayBeLossy(value: unknown, depth = 0): boolean {
   if (typeof value === 'number') return true
   if (typeof value !== 'object' || value === null) return false
-  // Deeper than this test goes: let the text decide.
+  // The value is too deep for this check, so leave the decision to the scan of the text.
   if (depth > JSON_DEPTH_MAX) return true
   if (Array.isArray(value)) return value.some((member) => mayBeLossy(member, depth + 1))
   for (const key in value) {
@@ -475,9 +493,9 @@ export function mayBeLossy(value: unknown, depth = 0): boolean {
 }
 
 /**
- * True unless `JSON.stringify(JSON.parse(text))` certainly equals `text` in meaning. A first test
- * costs well under a microsecond on a usual frame; only a suspicious text goes through the exact
- * scan. `text` must be valid JSON.
+ * Returns true unless `JSON.stringify(JSON.parse(text))` certainly has the same meaning as `text`,
+ * which must be valid JSON. A first check takes well under a microsecond on a typical frame, and
+ * only text that fails it gets the exact scan.
  */
 export function isLossy(text: string): boolean {
   return SUSPECT.test(text) && hasLossyLexeme(text)
@@ -500,7 +518,10 @@ function hasLossyLexeme(text: string): boolean {
   return false
 }
 
-/** Array indexes move to the front of their object; keys with escapes see {@link ESCAPED_KEY}. */
+/**
+ * A key is unsafe if it is an array index, which JavaScript moves to the front of its object, or if
+ * it contains an escape (see {@link ESCAPED_KEY}).
+ */
 function isUnsafeKey(text: string, start: number, end: number): boolean {
   if (text.charCodeAt(skipSpace(text, end)) !== COLON) return false
   const key = text.slice(start + 1, end - 1)
@@ -508,8 +529,8 @@ function isUnsafeKey(text: string, start: number, end: number): boolean {
 }
 
 /**
- * An object with some members set, given as JSON text, or left out where that is undefined. All
- * others stay as they came.
+ * Returns a copy of a JSON object with some members changed. Each change is JSON text, or undefined
+ * to remove the member. All other members keep their original text.
  */
 export function withMembers(
   { text }: RawJson,

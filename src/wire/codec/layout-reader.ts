@@ -1,6 +1,7 @@
 /**
- * Reads a text of an expected layout. After the first difference it reads nothing more and reports
- * that at the end, so a reader of frames need not check after each member.
+ * Reads text that is expected to have an exact layout. After the first mismatch it reads nothing
+ * more and sets `failed`, so a frame decoder needs to check only once at the end instead of after
+ * each member.
  */
 import { skipJson } from '../fabric/fabric.ts'
 import { RawJson } from './json.ts'
@@ -16,7 +17,7 @@ export class LayoutReader {
 
   fail(): void {
     this.failed = true
-    // Nothing is there.
+    // Move to the end of the text, so that all further reads find nothing.
     this.at = this.source.length
   }
 
@@ -27,8 +28,8 @@ export class LayoutReader {
   }
 
   /**
-   * As {@link passes}, and faster for a long text.
-   * @param pattern sticky
+   * Like {@link passes}, but faster when the expected text is long.
+   * @param pattern A regular expression with the sticky flag.
    */
   matches(pattern: RegExp): boolean {
     pattern.lastIndex = this.at
@@ -42,15 +43,15 @@ export class LayoutReader {
   }
 
   /**
-   * Reads the rest of a string whose opening quote was passed; it must not be empty, and must have
-   * no escapes.
+   * Reads the rest of a string whose opening quote has been consumed. The string must be non-empty
+   * and must contain no escapes.
    */
   text(): string {
     const { source } = this
     const start = this.at
     let end = start
     for (let c = source.charCodeAt(end); c !== QUOTE; c = source.charCodeAt(++end)) {
-      // NaN at the end of the text fails the comparison, too.
+      // Past the end of the text `c` is NaN, which also fails this comparison.
       if (!(c >= 32) || c === BACKSLASH) {
         this.fail()
         return ''
@@ -76,18 +77,22 @@ export class LayoutReader {
     return out
   }
 
-  /** Strings as a set is printed. */
+  /**
+   * Reads a list of strings that must be in strictly ascending order, which is how sets are
+   * written.
+   */
   ascendingTexts(): readonly string[] {
     const texts = this.texts()
     for (let i = 1; i < texts.length; i++) {
-      // Beyond ASCII, sets are sorted by code points, which this comparison does not support.
+      // Non-ASCII strings fail, because sets are sorted by code point and this comparison uses
+      // UTF-16 order.
       if ((texts[i - 1] as string) >= (texts[i] as string) || !ASCII.test(texts[i] as string))
         this.fail()
     }
     return texts
   }
 
-  /** Any value; with `opening`, only one that begins with that character. */
+  /** Reads any JSON value. If `opening` is given, the value must begin with that character. */
   value(opening?: '[' | '{'): RawJson {
     const start = this.at
     if (this.failed || (opening !== undefined && this.source[start] !== opening)) {
@@ -116,7 +121,7 @@ export class LayoutReader {
     return Number(this.source.slice(start, end))
   }
 
-  /** A number without sign or exponent. */
+  /** Reads a number without a sign or an exponent. */
   decimal(): number {
     const start = this.at
     let end = this.#digits(start)
@@ -142,6 +147,6 @@ const NO_TEXTS: readonly string[] = Object.freeze([])
 const NONE = new RawJson('')
 const QUOTE = 34
 const BACKSLASH = 92
-/** More digits than any hop count has. */
+/** The maximum number of digits in an integer. No hop count has this many. */
 const DIGITS_MAX = 9
 const ASCII = /^[ -~]*$/

@@ -1,16 +1,16 @@
 /**
- * A frame for one or several nodes, printed at most once, and only if its text is needed:
- * connections inside one process pass the value itself. The value is never changed afterwards.
+ * A frame for one or more nodes. It is serialised at most once, and only if its text is needed,
+ * because in-process connections pass the value itself. The value must not be modified afterwards.
  *
- * No closure is created here, since this runs for every frame: V8 allocates a function that is
- * assigned to a property in the old generation, and everything it refers to, the frame and its text
- * included, would survive until a full collection.
+ * This code runs for every frame, so it creates no closure. V8 allocates a function that is
+ * assigned to a property in the old generation, and everything that the function refers to,
+ * including the frame and its text, would then survive until a full garbage collection.
  */
 export class OutboundFrame<T extends object = object> {
   readonly value: T
   /**
-   * Takes a `T`, but must not be typed so: a frame of one kind would then not be assignable to a
-   * general frame.
+   * This function takes a `T`. Declaring that would make a frame of a specific type unassignable to
+   * the general frame type, so the parameter is typed `never`.
    */
   readonly #print: (value: never) => string
   #text: string | undefined
@@ -20,7 +20,7 @@ export class OutboundFrame<T extends object = object> {
     this.#print = print
   }
 
-  /** The frame as it crosses a socket. */
+  /** The serialised frame, as it is sent over a socket. */
   get text(): string {
     this.#text ??= this.#print(this.value as never)
     return this.#text

@@ -1,6 +1,7 @@
 /**
- * Payloads of the `fabric-message` envelope, distinguished by `kind`. Each system reads and writes
- * its own. A node that only forwards reads none: the envelope carries the payload as text.
+ * Encodes and decodes the payloads of the `fabric-message` envelope, which are distinguished by
+ * `kind`. Each system has its own codec. A node that only forwards a message does not decode its
+ * payload, because the envelope carries it as text.
  */
 import { errorLine, FrameError } from '../errors.ts'
 import type { RecordField, RecordOf } from './fields.ts'
@@ -8,14 +9,14 @@ import { RawJson } from './json.ts'
 
 export interface PayloadCodec<P> {
   /**
-   * What lies in a payload need not even be JSON.
-   * @param now Unix seconds: the default of every missing time stamp
+   * Decodes a payload. Its text has not been validated and may not even be JSON.
+   * @param now The current time in Unix seconds, used for any missing timestamp.
    */
   decode(payload: RawJson, now: number): { readonly payload: P } | { readonly rejected: string }
   encode(payload: P): RawJson
 }
 
-/** @param records by their `kind` */
+/** @param records The record declarations, keyed by their `kind`. */
 export function payloadCodec<R extends Readonly<Record<string, RecordField<unknown>>>>(
   records: R,
 ): PayloadCodec<RecordOf<R[keyof R]>> {

@@ -1,6 +1,6 @@
 /**
- * One declaration per frame: static type, compiled validator, JSON Schema. Unknown extra fields are
- * allowed everywhere, as on the wire.
+ * One declaration of a frame, which provides its static type, a compiled validator and its JSON
+ * Schema. Unknown extra fields are allowed everywhere, as the wire protocol requires.
  */
 import { type Static, type TSchema, Type } from 'typebox'
 import { Compile } from 'typebox/compile'
@@ -11,13 +11,16 @@ export interface FrameSchema<T> {
   readonly schema: TSchema
   check(value: unknown): value is T
   /**
-   * The same value, typed.
-   * @throws FrameError naming the first offending field.
+   * Validates the value and returns it with its type.
+   * @throws {FrameError} If the value is invalid. The error names the first invalid field.
    */
   parse(value: unknown): T
 }
 
-/** Compiled on first use, so that a process pays only for the frames it meets. */
+/**
+ * Creates a frame schema. Its validator is compiled on first use, so that a process pays only for
+ * the frame types that it receives.
+ */
 export function frameSchema<S extends TSchema>(schema: S): FrameSchema<Static<S>> {
   let compiled: ReturnType<typeof Compile<S>> | undefined
   const validator = () => (compiled ??= Compile(schema))
@@ -32,12 +35,15 @@ export function frameSchema<S extends TSchema>(schema: S): FrameSchema<Static<S>
 }
 
 /**
- * How many elements of a list are searched for a mistake. Finding it takes a hundred times as long
- * as knowing that there is one.
+ * The maximum number of list elements that are searched to locate an error. Locating an error takes
+ * a hundred times as long as detecting that there is one.
  */
 const ELEMENTS_MAX = 1000
 
-/** The parts of a value that the schema describes, with its lists cut. */
+/**
+ * Returns a copy of the value in which the lists that the schema describes are truncated to
+ * ELEMENTS_MAX elements.
+ */
 function abridged(value: unknown, schema: TSchema): unknown {
   const {
     anyOf = [],
@@ -69,7 +75,10 @@ interface SchemaError {
   readonly params: object
 }
 
-/** The first fault, once: a union reports every branch that did not fit. */
+/**
+ * Builds a single FrameError for the first validation error. For a union, the validator reports
+ * every branch that did not match, so those errors are combined.
+ */
 function complaint(errors: readonly SchemaError[]): FrameError {
   const first = errors[0]
   if (first === undefined)
@@ -92,8 +101,8 @@ function complaint(errors: readonly SchemaError[]): FrameError {
       `must be ${[...new Set(inside.map(wanted))].join(' or ')}`,
     )
   }
-  // The branches of the union differ by a word: report the faults of the branch with that word, or
-  // the word itself.
+  // The branches of the union are distinguished by a tag. Report the errors of the branch whose tag
+  // matches, or else the invalid tag itself.
   const branchOf = (error: SchemaError) =>
     error.schemaPath.slice(union.schemaPath.length).split('/')[2]
   const tags = inside.filter((error) => error.keyword === 'const')
@@ -152,11 +161,18 @@ function wanted({ params }: SchemaError): string {
 export const Nullable = <S extends TSchema>(schema: S) => Type.Union([schema, Type.Null()])
 /** Optional on the wire, and `null` means the same as absent. */
 export const Maybe = <S extends TSchema>(schema: S) => Type.Optional(Nullable(schema))
-/** A JSON object with free members; cheaper than a record type, which would visit every key. */
+/**
+ * A JSON object with arbitrary members. It is cheaper to validate than a record type, which would
+ * visit every key.
+ */
 export const FreeObject = Type.Object({})
 /**
- * A name or an id. They are compared, shown, and kept in many places; real ones are far shorter.
+ * A name or an id. The length is limited because these are compared, displayed and stored in many
+ * places. Real ones are far shorter.
  */
 export const Name = Type.String({ maxLength: 1024 })
-/** The answer repeats it, so it must leave room for the rest. */
+/**
+ * A correlation id. The length is limited because the response repeats the id and must still have
+ * room for the rest.
+ */
 export const CorrelationId = Type.String({ maxLength: 1024 })

@@ -1,7 +1,7 @@
 /**
- * The node that a message between nodes is for. Its metadata name it. Nodes of the Python
- * implementation skip these, and name the node in the payloads of caches and Raft groups; what they
- * send about queues is for any node of a cluster.
+ * Determines the target node of a message between nodes. The message's metadata normally names it.
+ * Python nodes do not use that metadata. They name the target in the payload of cache and Raft
+ * messages, and their queue messages are addressed to any node of a cluster.
  */
 
 import { quoted, RawJson, withMembers } from '../codec/json.ts'
@@ -17,8 +17,8 @@ export const RAFT_TOPICS = 'mpreg.fabric.raft.'
 const TARGET = '"target_node"'
 
 /**
- * Undefined: any node of its cluster.
- * @param scan of the text the message came as
+ * Returns the target node of a message, or undefined if it is for any node of its target cluster.
+ * @param scan The scan of the text in which the message arrived, if there is one.
  */
 export function addresseeOf(
   message: FabricMessage,
@@ -39,12 +39,15 @@ export function addresseeOf(
     const member = message.message_type === 'control' ? 'target_id' : ofCache
     return scannedText(payload, member) ?? undefined
   } catch {
-    // No JSON: whoever reads it reports that.
+    // The payload is not valid JSON. The code that decodes it reports that.
     return undefined
   }
 }
 
-/** Whether the metadata name a node, so that nobody else may do what the message asks. */
+/**
+ * Returns whether the metadata names a target node, in which case no other node may act on the
+ * message.
+ */
 export function namesAddressee({ metadata }: FabricHeaders): boolean {
   return metadata.text.includes(TARGET)
 }
@@ -57,14 +60,14 @@ export function isAddressedInPayload({
 }
 
 /**
- * Metadata that name a node.
- * @param more further members, each with a comma before it
+ * Builds message metadata that names a target node.
+ * @param more Further members as JSON text, each preceded by a comma.
  */
 export function metadataNaming(node: string, more = ''): RawJson {
   return new RawJson(`{${TARGET}:${quoted(node)}${more}}`)
 }
 
-/** The headers of a message that is for another node from here on. */
+/** Returns a copy of the headers that readdresses the message to `node`. */
 export function addressedTo(node: string, headers: FabricHeaders): FabricHeaders {
   return { ...headers, metadata: withMembers(headers.metadata, { target_node: quoted(node) }) }
 }

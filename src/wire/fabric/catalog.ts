@@ -1,9 +1,9 @@
 /**
- * Entries of the routing catalog, and the deltas that spread them.
+ * The entries of the routing catalog, and the deltas that propagate them.
  *
- * There are seven tables; each entry has an owner, a scope, tags and a lifetime. Reading normalises
- * scopes, versions and sets. An invalid entry is left out and reported; the rest of its delta
- * counts.
+ * The catalog has seven tables. Each entry has an owner, a scope, tags and a lifetime. The reader
+ * normalises scopes, versions and sets. It skips and reports an invalid entry, and still accepts
+ * the rest of the delta.
  */
 import { formatVersion, InvalidVersionError, parseVersion } from '../../base/index.ts'
 import { compareCodePoints } from '../codec/canonical.ts'
@@ -11,11 +11,14 @@ import * as t from '../codec/fields.ts'
 import { FrameError } from '../errors.ts'
 import { DELIVERIES } from './fabric.ts'
 
-/** From narrow to wide. */
+/** The scopes, from narrowest to widest. */
 export const SCOPES = ['local', 'zone', 'region', 'global'] as const
 export type Scope = (typeof SCOPES)[number]
 
-/** `cluster` is another word for `zone`; an unknown scope reads as `zone`. */
+/**
+ * Normalises a scope. `cluster` is a synonym for `zone`, and an unknown scope is also read as
+ * `zone`.
+ */
 export function normalizeScope(value: unknown): Scope {
   const word = typeof value === 'string' ? value.trim().toLowerCase() : ''
   return SCOPES.find((known) => known === word) ?? 'zone'
@@ -23,7 +26,7 @@ export function normalizeScope(value: unknown): Scope {
 
 const scope: t.Field<Scope> = { ...t.oneOf(SCOPES), read: normalizeScope }
 
-/** `[v]1[.2[.3]]` on input, always three numbers on output. */
+/** A version field. It accepts `[v]1[.2[.3]]` and always normalises it to three numbers. */
 const version: t.Field<string> = {
   ...t.id,
   read(value, reading, at) {
@@ -37,7 +40,7 @@ const version: t.Field<string> = {
   },
 }
 
-/** Lifetime of an entry that names none, seconds. */
+/** The lifetime of an entry that does not specify one, in seconds. */
 const CATALOG_TTL_DEFAULT_SECONDS = 30
 
 const owner = { node_id: t.text(''), cluster_id: t.text('') }
@@ -137,7 +140,10 @@ const plainEndpoint = t.record({
 })
 export type TransportEndpoint = t.RecordOf<typeof plainEndpoint>
 
-/** Protocol, host and port fill in for a missing `endpoint`, and the other way round. */
+/**
+ * A transport endpoint. A missing `endpoint` is derived from the protocol, host and port, and any
+ * of those that are missing are derived from `endpoint`.
+ */
 export const transportEndpoint: t.Field<TransportEndpoint> = {
   ...plainEndpoint,
   read(value, reading, at) {
@@ -188,7 +194,7 @@ export const nodeEntry = t.record({
 })
 export type NodeEntry = t.RecordOf<typeof nodeEntry>
 
-/** How entries are read and printed, by the name of their table. */
+/** The record declaration for the entries of each table, by table name. */
 export const catalogRecords = {
   functions: functionEntry,
   topics: topicEntry,
@@ -227,11 +233,11 @@ export const cacheRoleRemoval = t.record({
   role: t.oneOf(CACHE_ROLES, 'coordinator'),
 })
 export type CacheRoleRemoval = t.RecordOf<typeof cacheRoleRemoval>
-/** Key of a cache profile and of a node. */
+/** The key that identifies a cache profile or a node to remove. */
 export const nodeRemoval = t.record({ cluster_id: t.text(''), node_id: t.text('') })
 export type NodeRemoval = t.RecordOf<typeof nodeRemoval>
 
-/** Changes of one node's view of the catalog. Apply the removals before the additions. */
+/** A set of changes to one node's view of the catalog. Apply the removals before the additions. */
 export const catalogDelta = t.record({
   update_id: t.text(''),
   cluster_id: t.text(''),
@@ -239,7 +245,7 @@ export const catalogDelta = t.record({
   functions: t.list(functionEntry),
   function_removals: t.list(functionRemoval),
   topics: t.list(topicEntry),
-  /** Subscription ids. */
+  /** The ids of the removed subscriptions. */
   topic_removals: t.texts,
   queues: t.list(queueEntry),
   queue_removals: t.list(queueRemoval),

@@ -1,9 +1,9 @@
 /**
- * The `fabric-message` envelope: one format for every subsystem that sends between nodes.
+ * The `fabric-message` envelope, which every subsystem uses to send messages between nodes.
  *
- * `payload` and `headers.metadata` stay the text they arrived in, so that a hop which only forwards
- * neither parses nor prints them: {@link scanFabricFrame} reads a frame's text once, and
- * {@link spliceFabricFrame} puts other headers into it.
+ * `payload` and `headers.metadata` are kept as the text in which they arrived, so that a node that
+ * only forwards a message neither parses nor serialises them. {@link scanFabricFrame} reads a
+ * frame's text once, and {@link spliceFabricFrame} replaces the headers in it.
  */
 
 import { floatText, listText, quoted, quotedOrNull, RawJson } from '../codec/json.ts'
@@ -28,11 +28,14 @@ export interface FabricHeaders {
   readonly correlation_id: string
   readonly source_cluster: string | null
   readonly target_cluster: string | null
-  /** Node ids passed so far; the transmitting node is last. */
+  /**
+   * The ids of the nodes that the message has passed through. The last one is the node that sent
+   * this copy.
+   */
   readonly routing_path: readonly string[]
-  /** Cluster ids passed so far. */
+  /** The ids of the clusters that the message has passed through. */
   readonly federation_path: readonly string[]
-  /** Most node hops; never decremented on the way. */
+  /** The maximum number of node hops. It is never decremented along the way. */
   readonly hop_budget: number | null
   readonly priority: Priority
   readonly metadata: RawJson
@@ -45,7 +48,7 @@ export interface FabricMessage {
   readonly delivery: Delivery
   readonly payload: RawJson
   readonly headers: FabricHeaders
-  /** Unix seconds. */
+  /** The message's timestamp, in Unix seconds. */
   readonly timestamp: number
 }
 
@@ -66,7 +69,7 @@ function envelopeOf(
   }
 }
 
-/** @param text of these headers */
+/** @param text The JSON text of these headers. */
 function headersOf(
   headers: Record<string, unknown>,
   correlationId: string,
@@ -103,7 +106,10 @@ export function encodeFabricHeaders(h: FabricHeaders): string {
   return `{"correlation_id":${quoted(h.correlation_id)},"source_cluster":${quotedOrNull(h.source_cluster)},"target_cluster":${quotedOrNull(h.target_cluster)},"routing_path":${listText(h.routing_path)},"federation_path":${listText(h.federation_path)},"hop_budget":${h.hop_budget},"priority":"${h.priority}","metadata":${h.metadata.text}}`
 }
 
-/** @param scan of the text that the message came as: then only its headers are printed anew */
+/**
+ * @param scan The scan of the text in which the message arrived. If it is given, only the headers
+ *   are serialised again.
+ */
 export function fabricFrame(
   message: FabricMessage,
   scan?: Pick<FabricScan, 'text' | 'headers'>,
@@ -117,20 +123,20 @@ function printFrame({ payload }: { readonly payload: FabricMessage }): string {
   return encodeFabricMessage(payload)
 }
 
-/** The position of a value in a text; `end` is the index after it. */
+/** The position of a value in a text. `end` is the index just past the value. */
 export interface Span {
   readonly start: number
   readonly end: number
 }
 
-/** A payload that is an object, with the positions of its members. Their contents were not read. */
+/** The positions of the members of a payload object. Their values have not been parsed. */
 export interface PayloadScan {
   readonly text: string
   readonly span: Span
   readonly members: ReadonlyMap<string, Span>
 }
 
-/** A frame of which everything but the payload was read. */
+/** A frame in which everything except the payload has been parsed. */
 export interface FabricScan extends PayloadScan {
   readonly message: FabricMessage
   readonly headers: Span
@@ -139,13 +145,14 @@ export interface FabricScan extends PayloadScan {
 export type FabricScanResult = { readonly scan: FabricScan } | { readonly rejected: string }
 
 /**
- * Reads the text of a frame without parsing its payload: each character is read once, and strings
- * are skipped in one step. The payload's members need not even be JSON: that shows when they are
- * read.
+ * Reads the text of a frame without parsing its payload. Each character is read once, and strings
+ * are skipped in one step. The payload's members are not even checked to be valid JSON, which shows
+ * only when they are parsed.
  *
- * Lenient as the protocol demands: unknown `message_type`, `delivery` or `priority` take their
- * defaults; only without `message_id`, `topic` or `headers.correlation_id` the frame is invalid.
- * @param now Unix seconds, used when the message carries no timestamp
+ * The reader is as lenient as the protocol requires. An unknown `message_type`, `delivery` or
+ * `priority` is replaced by its default. The only required fields are `message_id`, `topic` and
+ * `headers.correlation_id`.
+ * @param now The current time in Unix seconds, used if the message has no timestamp.
  */
 export function scanFabricFrame(text: string, now: number): FabricScanResult {
   let role = ''
@@ -207,7 +214,10 @@ export function scanFabricFrame(text: string, now: number): FabricScanResult {
   }
 }
 
-/** The members of a payload that came without its frame; undefined when it is no object. */
+/**
+ * Locates the members of a payload that is not inside its frame. Returns undefined if the payload
+ * is not an object.
+ */
 export function scanFabricPayload(payload: RawJson): PayloadScan | undefined {
   const { text } = payload
   const start = skipSpace(text, 0)
@@ -220,13 +230,16 @@ export function scanFabricPayload(payload: RawJson): PayloadScan | undefined {
   }
 }
 
-/** JSON text of a payload's member; undefined when it has none. */
+/** Returns the JSON text of a payload member, or undefined if the payload has no such member. */
 export function scannedMember(scan: PayloadScan, name: string): string | undefined {
   const span = scan.members.get(name)
   return span && scan.text.slice(span.start, span.end)
 }
 
-/** A payload's member that should be a string; null when it is absent, empty or something else. */
+/**
+ * Returns the value of a string member of the payload, or null if the member is absent, empty or
+ * not a string.
+ */
 export function scannedText(scan: PayloadScan, name: string): string | null {
   const lexeme = scannedMember(scan, name)
   if (lexeme === undefined || lexeme.length <= 2 || lexeme.charCodeAt(0) !== QUOTE) return null
@@ -234,7 +247,8 @@ export function scannedText(scan: PayloadScan, name: string): string | null {
 }
 
 /**
- * The payload with other values, given as JSON text, for some of its members; all other bytes stay.
+ * Returns the payload with some members replaced or added. The new values are given as JSON text,
+ * and all other text is preserved.
  */
 export function splicePayload(scan: PayloadScan, changes: ReadonlyMap<string, string>): RawJson {
   const { text, span, members } = scan
@@ -255,7 +269,7 @@ export function splicePayload(scan: PayloadScan, changes: ReadonlyMap<string, st
   return new RawJson(out + text.slice(copied, span.end))
 }
 
-/** The frame with other headers; every other byte stays. */
+/** Returns the frame's text with its headers replaced. All other text is preserved. */
 export function spliceFabricHeaders(
   scan: Pick<FabricScan, 'text' | 'headers'>,
   headers: FabricHeaders,
@@ -266,7 +280,10 @@ export function spliceFabricHeaders(
   )
 }
 
-/** The frame with other headers and perhaps another payload; every other byte stays. */
+/**
+ * Returns the frame's text with its headers, and optionally its payload, replaced. All other text
+ * is preserved.
+ */
 export function spliceFabricFrame(
   scan: FabricScan,
   headers: FabricHeaders,
@@ -312,10 +329,10 @@ function walkMembers(text: string, at: number, into: Map<string, Span>): number 
 }
 
 /**
- * Calls `visit` with each member of the object at `at`: its key, and the position of its value; it
- * returns the index after the value. Unlike the scans of parsed text, this one also handles invalid
- * JSON.
- * @returns the index after the object
+ * Calls `visit` with the key and the value's position for each member of the object at `at`.
+ * `visit` must return the index just past the value. Unlike the scanners for already parsed text,
+ * this function also copes with invalid JSON.
+ * @returns The index just past the object.
  */
 function walkObject(
   text: string,
@@ -345,9 +362,9 @@ function walkObject(
 }
 
 /**
- * Index after the value at `at`. A payload may be large and is skipped here, so each character is
- * read once, and only brackets and quotes matter: brackets differ only in opening and closing (`|`
- * 32 makes one of each pair).
+ * Returns the index just past the value at `at`. This is used to skip payloads, which may be large,
+ * so it reads each character once and looks only at brackets and quotes. It does not distinguish
+ * square from curly brackets: `| 32` maps `[` to `{` and `]` to `}`.
  */
 export function skipJson(text: string, at: number): number {
   const first = text.charCodeAt(at)
@@ -359,8 +376,8 @@ export function skipJson(text: string, at: number): number {
   const far = Math.min(text.length, at + NEAR_CHARACTERS)
   let depth = 0
   let i = at
-  // Numbers, not named constants: a name would be looked up for each character. 34 ", 92 \\, 91 [,
-  // 123 {, 125 }.
+  // The character codes are literals, because a named constant would be looked up for each
+  // character. 34 is the quote, 92 the backslash, 91 is `[`, 123 is `{` and 125 is `}`.
   while (i < far) {
     let c = text.charCodeAt(i++)
     if (c === 34) i = stringEnd(text, i)
@@ -373,7 +390,7 @@ export function skipJson(text: string, at: number): number {
   return skipFar(text, i, depth)
 }
 
-/** Index after the string `from` is in. */
+/** Returns the index just past the end of the string that contains `from`. */
 function stringEnd(text: string, from: number): number {
   const long = from + 64
   let i = from
@@ -382,15 +399,15 @@ function stringEnd(text: string, from: number): number {
     if (c === 34) return i
     if (c === 92) i++
   }
-  // A search finds the end of a longer string sooner.
+  // For a longer string, `indexOf` finds the end faster.
   return longStringEnd(text, i) + 1
 }
 
-/** How many characters of a value are read in place. */
+/** The number of characters of a value that are read directly from the string. */
 const NEAR_CHARACTERS = 1024
 /**
- * The rest of a longer value is copied in pieces of this many characters into a buffer, where
- * reading one costs less than in a string; the buffer fits into the first-level cache.
+ * The rest of a longer value is copied into a buffer in pieces of this many characters, because
+ * reading from a buffer is cheaper than reading from a string. The buffer fits in the L1 cache.
  */
 const PIECE_CHARACTERS = 8 * 1024
 /** A character takes up to three bytes of UTF-8. */
@@ -398,8 +415,8 @@ const piece = new Uint8Array(3 * PIECE_CHARACTERS)
 const encoder = new TextEncoder()
 
 /**
- * Puts the codes of the next characters into `piece`, one to a character, 0 for those beyond ASCII.
- * @returns how many
+ * Copies the next characters into `piece`, one byte per character, with 0 for non-ASCII characters.
+ * @returns The number of characters copied.
  */
 function takePiece(text: string, start: number): number {
   const part = text.slice(start, start + PIECE_CHARACTERS)
@@ -412,7 +429,10 @@ function takePiece(text: string, start: number): number {
   return part.length
 }
 
-/** Continues at `from`, which is outside strings and inside this many brackets. */
+/**
+ * Continues skipping a value at `from`, which must be outside any string and inside `open` levels
+ * of brackets.
+ */
 function skipFar(text: string, from: number, open: number): number {
   let depth = open
   for (let start = from; start < text.length; ) {
@@ -433,8 +453,8 @@ function skipFar(text: string, from: number, open: number): number {
 }
 
 /**
- * The same as {@link stringEnd} by positions in `piece`, which begins at `start`. It is beyond the
- * piece if the string is.
+ * Like {@link stringEnd}, but with positions in `piece`, which begins at index `start` of the text.
+ * The result lies beyond the piece if the string does.
  */
 function pieceStringEnd(text: string, start: number, at: number, end: number): number {
   let i = at
@@ -446,7 +466,10 @@ function pieceStringEnd(text: string, start: number, at: number, end: number): n
   return longStringEnd(text, start + i) + 1 - start
 }
 
-/** Index of the quote that ends the string `from` is in; the character there is not escaped. */
+/**
+ * Returns the index of the closing quote of the string that contains `from`. The character at
+ * `from` must not be an escaped one.
+ */
 function longStringEnd(text: string, from: number): number {
   for (let quote = text.indexOf('"', from); quote >= 0; quote = text.indexOf('"', quote + 1)) {
     let slashes = 0

@@ -1,9 +1,9 @@
 /**
- * The `fabric-gossip` envelope and its payloads: one typed message per `message_type`.
+ * The `fabric-gossip` envelope and its payloads, with one typed message for each `message_type`.
  *
- * A message is read completely before it is believed or passed on; an invalid one is rejected with
- * the reason. Nodes of other implementations close the connection over members they do not know, so
- * a message that is passed on is printed anew from its known members.
+ * A message is fully validated before it is applied or forwarded, and an invalid one is rejected
+ * with a reason. Nodes of other implementations close the connection when they get an unknown
+ * member, so a forwarded message is serialised again from its known members only.
  */
 
 import * as t from '../codec/fields.ts'
@@ -22,9 +22,9 @@ import { type SwimMessage, scanSwim, swimText } from './swim-frame.ts'
 
 const GOSSIP_TTL_DEFAULT = 10
 const GOSSIP_HOPS_MAX_DEFAULT = 5
-/** Seconds a message may be passed on. */
+/** How long a message may be forwarded, in seconds. */
 const GOSSIP_LIFETIME_SECONDS = 300
-/** The checksum is never verified: any 16 hex digits are valid. */
+/** A placeholder checksum. Checksums are never verified, so any 16 hex digits are valid. */
 const NO_CHECKSUM = '0000000000000000'
 
 export const stateUpdate = t.record({
@@ -104,27 +104,27 @@ const checksum: t.Field<string> = {
 
 function messageRecord<T extends GossipType>(type: T) {
   return t.record({
-    /** Stays the same on every hop; duplicates are recognised by it. */
+    /** The id stays the same on every hop and is used to detect duplicates. */
     message_id: t.id,
     message_type: t.literal(type),
     /** The node that transmitted this copy. */
     sender_id: t.id,
     payload: payloads[type] as t.Field<PayloadOf<T>>,
     vector_clock: t.clock,
-    /** The creator's counter. */
+    /** The sequence number assigned by the node that created the message. */
     sequence_number: t.int(0),
     ttl: t.int(GOSSIP_TTL_DEFAULT),
     hop_count: t.int(0),
     max_hops: t.int(GOSSIP_HOPS_MAX_DEFAULT),
     /**
-     * First 8 hex digits of the MD5 of {@link gossipDigestText}, made by the creator; empty when it
-     * sent none.
+     * The first 8 hex digits of the MD5 hash of {@link gossipDigestText}, computed by the node that
+     * created the message. It is empty if that node sent none.
      */
     digest: t.text(''),
     checksum,
     created_at: t.time(),
     expires_at: t.time(GOSSIP_LIFETIME_SECONDS),
-    /** Transmitting nodes in order, the creator first. */
+    /** The nodes that have transmitted the message, in order, starting with its creator. */
     propagation_path: t.texts,
     seen_by: t.textSet,
   })
@@ -143,14 +143,18 @@ const messages = new Map<unknown, t.RecordField<unknown>>(
   GOSSIP_TYPES.map((type) => [type, messageRecord(type)]),
 )
 
-/** `dropped` names invalid list elements (catalog entries, neighbours, keys) that were left out. */
+/**
+ * The result of decoding a gossip frame. `dropped` lists the invalid list elements (catalog
+ * entries, neighbours, keys) that were skipped.
+ */
 export type GossipDecodeResult =
   | { readonly message: GossipMessage; readonly dropped: readonly FrameError[] }
   | { readonly rejected: string }
 
 /**
- * @param frame the parsed frame, or only its role; `frameText` what it was parsed from
- * @param now Unix seconds, default of every missing time stamp
+ * @param frame The parsed frame, or an object with only its role if the frame has not been parsed.
+ * @param frameText The text of the frame.
+ * @param now The current time in Unix seconds, used for any missing timestamp.
  */
 export function decodeGossip(
   frame: Frame | { payload?: unknown },
@@ -204,7 +208,10 @@ export function encodeGossip(message: GossipMessage): string {
   return `{"role":"fabric-gossip","payload":${(messages.get(message.message_type) as t.RecordField<unknown>).write(message)}}`
 }
 
-/** What the digest of a message is made over; `senderId` is the creator. */
+/**
+ * Returns the text from which a message's digest is computed. `senderId` is the node that created
+ * the message.
+ */
 export function gossipDigestText(
   type: GossipType,
   senderId: string,

@@ -1,12 +1,12 @@
 /**
- * `fabric-hub`: what a hub says to the nodes that use it, besides what all nodes say to each other.
- * It is sent only to nodes that announced `leaf/1`.
+ * The `fabric-hub` frame carries notices from a hub to the nodes that use it, in addition to the
+ * frames that all nodes exchange. It is sent only to nodes that have announced `leaf/1`.
  *
  *     {"role":"fabric-hub","payload":{"kind":"unwanted","topic":"sensors.hall.17"}}
  *     {"role":"fabric-hub","payload":{"kind":"linked","hubs":["ws://10.0.0.2:7400"]}}
  *
- * `unwanted`: nobody outside the node's cluster subscribes to the topic right now. `linked`: the
- * other hubs that this one has a link to.
+ * `unwanted` says that the topic currently has no subscribers outside the node's cluster. `linked`
+ * lists the other hubs to which this hub is connected.
  */
 import { encodeJson } from '../codec/json.ts'
 import { OutboundFrame } from '../codec/outbound.ts'
@@ -19,7 +19,7 @@ export function hubFrame(payload: HubNotice): OutboundFrame<object> {
   return new OutboundFrame<object>({ role: 'fabric-hub', payload }, encodeJson)
 }
 
-/** Undefined: it is none that this version knows. */
+/** Reads a hub notice. Returns undefined if the payload is not a notice that this version knows. */
 export function readHubNotice(payload: unknown): HubNotice | undefined {
   const { hubs, kind, topic } = (payload ?? {}) as {
     readonly kind?: unknown

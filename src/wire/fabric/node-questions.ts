@@ -1,10 +1,13 @@
 /**
- * Functions by which nodes ask each other about themselves. People have the management API, which
- * has roles of its own.
+ * The functions that nodes call to query each other's state. Operators use the management API
+ * instead, which has its own roles.
  */
 
 export const REPORT_FUNCTION = 'node_report'
 export const PROBLEMS_FUNCTION = 'node_problems'
 
-/** They are none of the work that a node is measured by, and no listing has them. */
+/**
+ * Calls to these functions are excluded from a node's workload metrics, and the functions appear in
+ * no listing.
+ */
 export const NODE_QUESTIONS: ReadonlySet<string> = new Set([REPORT_FUNCTION, PROBLEMS_FUNCTION])

@@ -1,8 +1,10 @@
 /**
- * `fabric-tokens`: which signed tokens were revoked. Nodes that are linked send each other all they
- * know of, and each further one at once. It is sent only to nodes that announced `tokens/1`.
+ * The `fabric-tokens` frame lists revoked signed tokens. When two nodes connect, they send each
+ * other all revocations that they know of, and after that each new one immediately. The frame is
+ * sent only to nodes that have announced `tokens/1`.
  *
- *     {"role":"fabric-tokens","payload":{"revoked":[{"id":"01J…","name":"anna","by":"eve","at":1800000000,"expires_at":1802592000}]}}
+ *     {"role":"fabric-tokens","payload":{"revoked":[{"id":"01J…","name":"anna",
+ *       "by":"eve","at":1800000000,"expires_at":1802592000}]}}
  */
 import { Type } from 'typebox'
 import { encodeJson } from '../codec/json.ts'
@@ -11,7 +13,7 @@ import { frameSchema } from '../codec/schema.ts'
 
 const ID_CHARACTERS_MAX = 64
 const NAME_CHARACTERS_MAX = 200
-/** Characters in the name of whoever revokes a token. */
+/** The maximum length of the name of the user who revokes a token. */
 export const REVOKER_MAX = NAME_CHARACTERS_MAX
 
 const revokedTokens = frameSchema(
@@ -19,13 +21,15 @@ const revokedTokens = frameSchema(
     revoked: Type.Array(
       Type.Object({
         id: Type.String({ minLength: 1, maxLength: ID_CHARACTERS_MAX }),
-        /** Whose token it is; empty: not known. */
+        /** The name of the token's holder, or an empty string if it is unknown. */
         name: Type.String({ maxLength: NAME_CHARACTERS_MAX }),
-        /** Who revoked it; empty: somebody of another cluster. */
+        /**
+         * The user who revoked the token, or an empty string if it was revoked in another cluster.
+         */
         by: Type.String({ maxLength: REVOKER_MAX }),
-        /** Unix seconds. */
+        /** The time of the revocation, in Unix seconds. */
         at: Type.Number(),
-        /** When the token expires: then its revocation can be forgotten. */
+        /** The token's expiry time, after which its revocation can be forgotten. */
         expires_at: Type.Number(),
       }),
     ),
@@ -38,7 +42,7 @@ export function revokedTokensFrame(revoked: readonly RevokedToken[]): OutboundFr
   return new OutboundFrame<object>({ role: 'fabric-tokens', payload: { revoked } }, encodeJson)
 }
 
-/** @throws FrameError */
+/** @throws {FrameError} If the payload is invalid. */
 export function readRevokedTokens(payload: unknown): readonly RevokedToken[] {
   return revokedTokens.parse(payload).revoked
 }

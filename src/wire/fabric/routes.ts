@@ -1,19 +1,19 @@
 /**
- * The messages between nodes about routes: path-vector announcements and withdrawals, link-state
+ * The routing messages between nodes: path-vector announcements and withdrawals, link-state
  * updates, and the keys that verify them.
  *
- * Reading is tolerant (numbers may be spelled as strings, fractions of integers are cut off, bad
- * hex counts as none); writing is exact.
+ * The reader is tolerant: it accepts numbers written as strings, truncates fractions in integer
+ * fields, and treats invalid hex as empty. The writer produces the exact format.
  */
 import { canonicalFloat, canonicalJson, compareCodePoints } from '../codec/canonical.ts'
 import * as t from '../codec/fields.ts'
 import { RawJson } from '../codec/json.ts'
 import { FrameError } from '../errors.ts'
 
-/** Lifetime of a route that names none, seconds. */
+/** The lifetime of a route that does not specify one, in seconds. */
 const ROUTE_TTL_DEFAULT_SECONDS = 30
 
-/** A string that is no number counts as absent. */
+/** Wraps a numeric field so that a non-numeric value is treated as absent. */
 function tolerant(field: t.Field<number>): t.Field<number> {
   return {
     ...field,
@@ -25,7 +25,10 @@ const count = (otherwise: number) => tolerant(t.int(otherwise))
 const amount = (otherwise: number) => tolerant(t.float(otherwise))
 const moment = tolerant(t.time())
 
-/** An identifier: empty when absent, a number becomes text; null is no identifier. */
+/**
+ * An identifier field. It is empty if absent, a number is converted to a string, and null is
+ * rejected.
+ */
 const label: t.Field<string> = {
   ...t.text(''),
   read: (value) => (value === undefined ? '' : readLabel(value)),
@@ -42,7 +45,7 @@ function readLabel(value: unknown): string {
   throw new FrameError('', 'must be a string')
 }
 
-/** Bytes as lower-case hex; what is no hex counts as empty. */
+/** A field of bytes in lower-case hex. A value that is not valid hex is read as empty. */
 const hex: t.Field<string> = {
   ...t.text(''),
   read: (value) =>
@@ -50,12 +53,12 @@ const hex: t.Field<string> = {
 }
 
 export const routeMetrics = t.record({
-  /** Cluster hops so far. */
+  /** The number of cluster hops so far. */
   hop_count: count(0),
   latency_ms: amount(0),
-  /** Smallest along the path; 0 is unknown. */
+  /** The lowest bandwidth along the path, or 0 if it is unknown. */
   bandwidth_mbps: count(0),
-  /** Smallest along the path. */
+  /** The lowest reliability score along the path. */
   reliability_score: amount(1),
   cost_score: amount(0),
 })
@@ -63,14 +66,14 @@ export type RouteMetrics = t.RecordOf<typeof routeMetrics>
 
 const route = {
   destination: t.defaulted(t.record({ cluster_id: label })),
-  /** From the advertiser to the destination, both included. */
+  /** The clusters from the advertiser to the destination, including both. */
   path: t.defaulted(t.record({ hops: labels })),
 }
 
 const proof = {
   /** Policy labels, carried unchanged along the path. */
   route_tags: labels,
-  /** Empty when unsigned. */
+  /** The signature, which is empty for an unsigned route. */
   signature: hex,
   public_key: hex,
   signature_algorithm: t.text('ed25519'),
@@ -82,7 +85,7 @@ export const routeAnnouncement = t.record({
   advertiser: label,
   advertised_at: moment,
   ttl_seconds: amount(ROUTE_TTL_DEFAULT_SECONDS),
-  /** Grows with every announcement of this advertiser. */
+  /** A counter that increases with every announcement from this advertiser. */
   epoch: count(0),
   ...proof,
 })
@@ -111,7 +114,7 @@ export const linkStateUpdate = t.record({
   neighbors: t.list(linkStateNeighbor),
   advertised_at: moment,
   ttl_seconds: amount(ROUTE_TTL_DEFAULT_SECONDS),
-  /** Grows per origin and area. */
+  /** A counter that increases separately for each origin and area. */
   sequence: count(0),
   area: t.omittable(label),
 })
@@ -145,8 +148,8 @@ export const routeKeyAnnouncement = t.record({
 export type RouteKeyAnnouncement = t.RecordOf<typeof routeKeyAnnouncement>
 
 /**
- * The text that the advertiser's signature of an announcement covers: ASCII.
- * @throws TypeError for numbers that are not finite
+ * Returns the ASCII text of an announcement that the advertiser signs.
+ * @throws {TypeError} If a number is not finite.
  */
 export function announcementSigningText(route: RouteAnnouncement): string {
   const { metrics } = route
@@ -168,7 +171,7 @@ export function announcementSigningText(route: RouteAnnouncement): string {
   })
 }
 
-/** The same for a withdrawal. */
+/** Returns the ASCII text of a withdrawal that the advertiser signs. */
 export function withdrawalSigningText(route: RouteWithdrawal): string {
   return canonicalJson({
     destination: { cluster_id: route.destination.cluster_id },

@@ -1,10 +1,11 @@
 /**
- * What a node reports of itself with its beat: its vitals, and its problems while it has some.
+ * The report that a node sends about itself with its heartbeat. It contains the node's vitals and
+ * any current problems.
  *
- * In a large fabric hundreds of beats arrive in a second, since each comes by several ways. So the
- * vitals are one short text, which nodes keep and pass on unread: two characters for each number,
- * to three digits. A node with problems sends an array: this text, then a short array for each of
- * them.
+ * In a large fabric, hundreds of heartbeats arrive each second, because each one comes over several
+ * paths. The vitals are therefore packed into one short string, which nodes store and forward
+ * without decoding. Each number takes two characters and has three significant digits. A node with
+ * problems sends an array instead, with this string followed by a short array for each problem.
  *
  *     "Tg1SA1@pCLUd%7"
  *     ["Tg1SA1@pCLUd%7",["critical","event_loop_blocked","",1761000000]]
@@ -25,12 +26,15 @@ export type ReportedProblem = readonly [
   since: number,
 ]
 
-/** The start of a node is the epoch of its record. */
+/**
+ * The vitals in a report. They omit the node's start time, which is already the epoch of its
+ * record.
+ */
 export type ReportedVitals = Omit<Vitals, 'started_at'>
 
 /**
- * In this order, each with its smallest value other than zero. The largest is a thousand million
- * times that.
+ * The vitals in wire order, each with the smallest non-zero value that it can represent. The
+ * largest value is 10^9 times that.
  */
 const UNITS = {
   calls_per_second: 0.01,
@@ -43,17 +47,20 @@ const UNITS = {
 } satisfies Record<keyof ReportedVitals, number>
 const MEMBERS = Object.entries(UNITS) as readonly (readonly [keyof ReportedVitals, number])[]
 
-/** Printable characters that JSON does not escape, `#` to `~` without the backslash. */
+/**
+ * The digits of the encoding: the printable characters from `#` to `~` except the backslash, none
+ * of which JSON escapes.
+ */
 const DIGITS = Array.from({ length: 92 }, (_, at) => String.fromCharCode(35 + at))
   .filter((digit) => digit !== '\\')
   .join('')
-/** Newer nodes may add numbers. */
+/** Matches packed vitals. It allows extra numbers, which newer nodes may add. */
 const VITALS = /^(?:[#-[\]-~]{2}){7,14}$/
 
 const UNKNOWN = 0
 const ZERO = 1
 const FIRST = 2
-/** Three digits: 100 to 999. */
+/** The number of three-digit mantissas, which run from 100 to 999. */
 const STEPS = 900
 const EXPONENT_MAX = 8
 
@@ -100,16 +107,18 @@ export function reportedProblems(report: SelfReport): readonly ReportedProblem[]
   return typeof report === 'string' ? NONE : (report.slice(1) as ReportedProblem[])
 }
 
-/** Most problems in one report: who wants to know all asks the node. */
+/** The maximum number of problems in one report. To get all of them, query the node itself. */
 export const REPORTED_PROBLEMS_MAX = 8
 const CODE = /^[a-z][a-z0-9_]{0,63}$/
 const SUBJECT_CHARACTERS_MAX = 64
-/** Escaped, and with the note that it was cut. */
+/**
+ * The maximum length of a subject after it has been escaped and the truncation note has been added.
+ */
 const SUBJECT_TEXT_MAX = 420
 
 /**
- * @param subject empty: the node itself.
- * @param since Unix seconds
+ * @param subject What the problem concerns, or an empty string for the node itself.
+ * @param since The time at which the problem began, in Unix seconds.
  */
 export function reportedProblem(
   severity: ReportedProblem[0],
@@ -141,7 +150,10 @@ function isReport(value: unknown): value is SelfReport {
   return typeof text === 'string' && VITALS.test(text) && problems.every(isProblem)
 }
 
-/** One that can not be read counts as none: the beat beside it holds all the same. */
+/**
+ * The field that holds a self-report. An invalid report is treated as absent, so that the heartbeat
+ * that carries it is still accepted.
+ */
 export const selfReport: Field<SelfReport | undefined> = {
   schema: Type.Optional(Type.Union([Type.String(), Type.Array(Type.Unknown())])),
   usesText: false,
@@ -149,7 +161,7 @@ export const selfReport: Field<SelfReport | undefined> = {
   write: (value) => (value === undefined ? undefined : encodeJson(value)),
 }
 
-/** Most bytes that it adds to a frame. */
+/** Returns the maximum number of bytes that the report adds to a frame. */
 export function reportBytes(report: SelfReport | undefined): number {
   if (report === undefined) return 0
   return typeof report === 'string' ? report.length + 3 : report.length * PROBLEM_BYTES_MAX

@@ -1,4 +1,7 @@
-/** `server` frames: STATUS (handshake, keep-alive and health of a peer in one) and GOODBYE. */
+/**
+ * The `server` frames: STATUS, which serves as a peer's handshake, keep-alive and health report,
+ * and GOODBYE.
+ */
 import { type Static, Type } from 'typebox'
 import { encodeJson, float } from '../codec/json.ts'
 import { FreeObject, frameSchema } from '../codec/schema.ts'
@@ -25,11 +28,11 @@ const Status = Type.Object({
   advertised_urls: Type.Optional(Type.Array(Type.String())),
   metrics: Type.Optional(FreeObject),
   /**
-   * The sender's extensions of the common protocol: `name/version` each. Reference nodes neither
-   * send nor read it.
+   * The protocol extensions that the sender supports, each as `name/version`. Python nodes neither
+   * send nor read this field.
    */
   extensions: Type.Optional(Type.Array(Type.String())),
-  /** URL of the sender's HTTP service. Reference nodes neither send nor read it. */
+  /** The URL of the sender's HTTP service. Python nodes neither send nor read this field. */
   monitoring_url: Type.Optional(Type.String()),
 })
 
@@ -62,8 +65,8 @@ export const serverFrame = frameSchema(
 )
 
 /**
- * The caller must mark floats inside `metrics`: `float(0)`.
- * @throws EncodingError
+ * Encodes a `server` frame. The caller must mark the floats inside `metrics`, as in `float(0)`.
+ * @throws {EncodingError} If the body cannot be represented in JSON.
  */
 export function encodeServerFrame(u: string, body: StatusBody | GoodbyeBody): string {
   const timed = body.timestamp === undefined ? body : { ...body, timestamp: float(body.timestamp) }

@@ -1,9 +1,10 @@
 /**
- * Frames of probes and their answers, read and written in one pass: they are most of the traffic of
- * a node at rest.
+ * A fast path that reads and writes SWIM probes and acks in one pass. They make up most of an idle
+ * node's traffic.
  *
- * As for calls (fabric-call.ts), the text between the values is compared. A frame with another
- * layout, or with news, is left to the general reader.
+ * As with call frames (see fabric-call.ts), the reader compares the text between the values with
+ * the expected layout. A frame that has a different layout or carries membership updates is left to
+ * the general reader.
  */
 import type { VectorClock } from '../../base/index.ts'
 import { clock, textSet } from '../codec/fields.ts'
@@ -29,16 +30,22 @@ interface Envelope<Type, Payload> {
   readonly seen_by: readonly string[]
 }
 
-/** A message of failure detection: from one node to a node it is linked to, never passed on. */
+/**
+ * A failure detection message. It goes from one node to a directly connected node and is never
+ * forwarded.
+ */
 export type SwimMessage =
   | Envelope<'membership_probe', MembershipProbe>
   | Envelope<'membership_ack', MembershipAck>
   | Envelope<'membership_indirect_probe', MembershipIndirectProbe>
 
-/** Frames without news are shorter. It also limits the ids. */
+/**
+ * The maximum frame length for the fast path. Frames without membership updates are shorter than
+ * this. The limit also bounds the length of the ids.
+ */
 const CHARACTERS_MAX = 1024
 
-/** Undefined when the frame is anything else. */
+/** Reads a probe or an ack in the expected layout. Returns undefined for any other frame. */
 export function scanSwim(text: string): SwimMessage | undefined {
   if (text.length > CHARACTERS_MAX) return undefined
   const reader = new LayoutReader(text)
@@ -80,7 +87,7 @@ export function scanSwim(text: string): SwimMessage | undefined {
   } as SwimMessage
 }
 
-/** Reads from the id on; its opening quote was passed. */
+/** Reads a probe's payload, starting just after the opening quote of `probe_id`'s value. */
 function readProbe(reader: LayoutReader): MembershipProbe {
   const probe_id = reader.text()
   reader.pass(',"target_node":"')
@@ -103,7 +110,7 @@ function readProbe(reader: LayoutReader): MembershipProbe {
   }
 }
 
-/** Reads from the id on; its opening quote was passed. */
+/** Reads an ack's payload, starting just after the opening quote of `probe_id`'s value. */
 function readAck(reader: LayoutReader): MembershipAck {
   const probe_id = reader.text()
   reader.pass(',"source_node":"')
@@ -114,7 +121,10 @@ function readAck(reader: LayoutReader): MembershipAck {
   return { probe_id, source_node, target_node, timestamp: reader.decimal() }
 }
 
-/** Undefined when the message has more than these frames. */
+/**
+ * Serialises a plain probe or ack. Returns undefined for an indirect probe, or a message with
+ * updates or a nack, which need the general writer.
+ */
 export function swimText(message: SwimMessage): string | undefined {
   const payload = payloadText(message)
   if (payload === undefined) return undefined

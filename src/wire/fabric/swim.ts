@@ -1,16 +1,16 @@
 /**
- * The messages of failure detection (SWIM): probes, their answers, and the news about members that
- * travel with both.
+ * The messages of SWIM failure detection: probes, acks, and the membership updates that are
+ * piggybacked on both.
  *
- * The three messages are those of the protocol's `fabric-gossip` frames. Members the Python
- * implementation does not know (`updates`, `nack`) are written only when used, and are sent only to
- * nodes that announce `swim/1`.
+ * The three message types are those that the protocol defines for `fabric-gossip` frames. The
+ * members `updates` and `nack`, which the Python implementation does not know, are written only
+ * when used and are sent only to nodes that announce `swim/1`.
  */
 import * as t from '../codec/fields.ts'
 
 /**
- * `confirmed`: the member itself says that it lives, against a suspicion. `recovered`: it answered
- * after having been suspected.
+ * `node_confirmed` means that the member itself has refuted a suspicion. `node_recovered` means
+ * that it answered after it had been suspected.
  */
 const MEMBERSHIP_EVENT_TYPES = [
   'node_joined',
@@ -23,8 +23,8 @@ const MEMBERSHIP_EVENT_TYPES = [
 export type MembershipEventType = (typeof MEMBERSHIP_EVENT_TYPES)[number]
 
 /**
- * One claim about one member. It is passed on unchanged: `source_node` is the first node that made
- * it.
+ * A claim about the state of one member. It is forwarded unchanged, so `source_node` is the node
+ * that first made the claim.
  */
 const membershipEvent = t.record({
   event_id: t.id,
@@ -44,7 +44,10 @@ export const membershipProbe = t.record({
   probe_id: t.id,
   target_node: t.id,
   source_node: t.id,
-  /** `direct` and `relayed` want an answer; `news` and `view` only bring `updates`. */
+  /**
+   * Probes of type `direct` and `relayed` expect an ack. Those of type `news` and `view` only carry
+   * `updates`.
+   */
   probe_type: t.text(''),
   sequence_number: t.int(0),
   timestamp: t.time(),
@@ -53,8 +56,8 @@ export const membershipProbe = t.record({
 export type MembershipProbe = t.RecordOf<typeof membershipProbe>
 
 /**
- * `source_node` answered; `target_node` had asked. With `nack`, a relay reports that it is alive,
- * but the requested node did not answer it.
+ * The reply from `source_node` to a probe from `target_node`. If `nack` is set, it comes from a
+ * relay that is alive itself but got no answer from the probed node.
  */
 export const membershipAck = t.record({
   probe_id: t.id,
@@ -66,7 +69,7 @@ export const membershipAck = t.record({
 })
 export type MembershipAck = t.RecordOf<typeof membershipAck>
 
-/** `source_node` asks `indirect_node` to probe `target_node` for it. */
+/** A request from `source_node` that `indirect_node` probe `target_node` on its behalf. */
 export const membershipIndirectProbe = t.record({
   probe_id: t.id,
   target_node: t.id,

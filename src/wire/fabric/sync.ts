@@ -1,15 +1,17 @@
 /**
- * `fabric-sync`: how nodes that announce `sync/1` keep their catalogs equal.
+ * The `fabric-sync` frames, with which nodes that announce `sync/1` keep their catalogs in sync.
  *
- * Every such node owns one versioned record: its entries and the tombstones of those it removed,
- * each with the version at which it last changed. A record is named by its stamp (epoch, version,
- * beat); the messages spread stamps (`have`), request what a stamp promises (`want`), send it
- * (`state`), and compare whole catalogs cheaply (`digest`, `buckets`, `items`). Stamps and
- * versioned entries travel as short arrays, since there are many of them.
+ * Each such node owns one versioned record. The record holds the node's entries and the tombstones
+ * of its removed entries, each with the version at which it last changed. The state of a record is
+ * identified by its stamp, which consists of an epoch, a version and a heartbeat counter (`beat`).
+ * The messages advertise stamps (`have`), request the state that a stamp advertises (`want`), send
+ * that state (`state`), and compare whole catalogs cheaply (`digest`, `buckets`, `items`). Stamps
+ * and versioned entries are numerous, so they are sent as short arrays.
  *
- *     {"role":"fabric-sync","payload":{"kind":"have","items":[["ws://a:1",1761000000000,4,19,250]]}}
+ *     {"role":"fabric-sync","payload":{"kind":"have",
+ *       "items":[["ws://a:1",1761000000000,4,19,250]]}}
  *
- * A stamp may end with what its node reports of itself (self-report.ts).
+ * A stamp may end with its node's self-report (see self-report.ts).
  */
 import { type TSchema, Type } from 'typebox'
 import * as t from '../codec/fields.ts'
@@ -31,10 +33,13 @@ import {
 } from './catalog.ts'
 import { selfReport } from './self-report.ts'
 
-/** Most elements in all lists of one message together; a message with more is refused unread. */
+/**
+ * The maximum total number of elements in all lists of one message. A message with more is rejected
+ * without being decoded.
+ */
 export const SYNC_ITEMS_MAX = 50_000
 
-/** Each of the seven tables, with its entry and key. */
+/** The entry and key formats of each of the seven catalog tables. */
 const tables = {
   nodes: { entry: nodeEntry, key: nodeRemoval },
   functions: { entry: functionEntry, key: functionRemoval },
@@ -65,8 +70,8 @@ export type VersionedRemoval = {
 const SYNC_KINDS = Object.keys(tables) as readonly SyncKind[]
 
 /**
- * An object that travels as an array, members by position. Only the last ones may be left out;
- * older nodes skip those they do not know.
+ * Declares an object that is sent as an array, with its members identified by position. Only
+ * trailing members may be omitted. Older nodes ignore trailing members that they do not know.
  */
 function tuple<F extends Readonly<Record<string, t.Field<unknown>>>>(
   fields: F,
@@ -107,8 +112,8 @@ type TupleOf<F extends Readonly<Record<string, t.Field<unknown>>>> = t.RecordOf<
 >
 
 /**
- * Receivers raise epochs, versions and beats, and store them with a few more bits: they must stay
- * well below 2^53.
+ * The maximum epoch, version or beat. Receivers increment these counters and store them with a few
+ * extra bits, so they must stay well below 2^53.
  */
 const COUNTER_MAX = 2 ** 48
 
@@ -134,15 +139,17 @@ const stamp = tuple({
   report: selfReport,
 })
 /**
- * The state of a record that a node has. `epoch`: milliseconds since 1970 at the owner's start;
- * `version` rises with each of its changes, `beat` with each sign of life. `age_ms`: how long ago
- * the owner gave that sign, summed over all nodes on the way. `report`: what it reported with it.
+ * Identifies the state of a record that a node holds. `epoch` is the owner's start time in Unix
+ * milliseconds. `version` increases with each change by the owner, and `beat` with each of its
+ * heartbeats. `age_ms` is the age of that heartbeat, summed over all nodes that relayed it.
+ * `report` is the self-report that came with the heartbeat.
  */
 export type SyncStamp = t.RecordOf<typeof stamp>
 
 const wish = tuple({ node_id: t.id, epoch: counter(), since: counter() })
 /**
- * A request for a record: changes after version `since` of `epoch`; `since` 0 asks for everything.
+ * A request for the changes to a record after version `since` of `epoch`. A `since` of 0 requests
+ * the whole record.
  */
 export type SyncWish = t.RecordOf<typeof wish>
 
@@ -173,7 +180,8 @@ const heldModel = tuple({ epoch: counter(), version: counter() })
 
 const sentModel = tuple({ epoch: counter(), version: counter(), functions: t.natural() })
 /**
- * The state of the sender's own record that `alike` refers to, with the number of its functions.
+ * Identifies the state of the sender's own record, to which `alike` refers, and gives the number of
+ * functions in it.
  */
 export type SyncSentModel = t.RecordOf<typeof sentModel>
 
@@ -184,9 +192,9 @@ const alikeRun = tuple({
   count: t.natural(),
 })
 /**
- * Functions that are the same as those of the sender, but for their owner: `count` of them from
- * position `first` on, in the order of their keys. `version` and `advertised_at` are those of the
- * owner.
+ * An `alikeRun` stands for a run of functions that are identical to the sender's own except for
+ * their owner. It covers `count` functions from position `first`, in key order. Its `version` and
+ * `advertised_at` are those of the owner.
  */
 
 const head = {
@@ -199,22 +207,25 @@ const head = {
   age_ms: t.natural(0),
   report: selfReport,
   /**
-   * The version after which the changes start; 0: this is the whole record, and anything it does
-   * not name does not exist.
+   * The state contains the changes after this version. If it is 0, the state is the whole record,
+   * and any entry that it does not list does not exist.
    */
   since: counter(0),
   /**
-   * On every piece of a whole record too large for one frame: the version of the whole. Each piece
-   * continues the previous one.
+   * Set on every piece of a record that is too large for one frame. It is the version of the
+   * complete record. Each piece continues the previous one.
    */
   whole: t.omittable(counter()),
-  /** Only for a node that asked with a `model`. */
+  /**
+   * Runs of functions that match the sender's own. They are sent only to a node whose request
+   * included a `model`.
+   */
   alike: t.omittable(t.list(alikeRun)),
 }
 const headRecord = t.record(head)
 const wireState = t.record({ ...head, entries: versionedEntries, removals: versionedKeys })
 
-/** The state of a record, or what changed in it since a version, or a piece of that. */
+/** A record's complete state, its changes since some version, or one piece of either. */
 export interface SyncState extends t.RecordOf<typeof headRecord> {
   readonly entries: readonly VersionedEntry[]
   readonly removals: readonly VersionedRemoval[]
@@ -249,11 +260,11 @@ function grouped(elements: readonly { readonly kind: SyncKind }[]): Record<strin
 }
 
 const kinds = {
-  /** The sender has these states of these records. */
+  /** Advertises the record states that the sender has. */
   have: t.record({ kind: t.literal('have'), items: t.list(stamp) }),
   /**
-   * The sender lacks these. With `model`, the answer need not repeat what the receiver's own record
-   * has too.
+   * Requests records that the sender lacks. If `model` is set, the reply need not repeat entries
+   * that are also in the replying node's own record.
    */
   want: t.record({ kind: t.literal('want'), owners: t.list(wish), model: t.omittable(heldModel) }),
   state: t.record({
@@ -262,8 +273,8 @@ const kinds = {
     model: t.omittable(sentModel),
   }),
   /**
-   * Hash over all stamps without their beats; `overdue`: records whose owners have been silent for
-   * too long at the sender.
+   * A hash of all stamps, excluding their beats. `overdue` lists the records from whose owners the
+   * sender has not heard for too long.
    */
   digest: t.record({
     kind: t.literal('digest'),
@@ -271,9 +282,9 @@ const kinds = {
     count: t.natural(0),
     overdue: t.list(stamp),
   }),
-  /** The digests differ: one hash for each bucket of records. */
+  /** Sent when the digests differ. It has one hash for each bucket of records. */
   buckets: t.record({ kind: t.literal('buckets'), hashes: t.texts }),
-  /** All stamps the sender has in these buckets, which differ. */
+  /** Lists all the sender's stamps in the buckets whose hashes differ. */
   items: t.record({ kind: t.literal('items'), buckets: t.list(t.natural()), items: t.list(stamp) }),
 }
 export type SyncMessageKind = keyof typeof kinds
@@ -281,20 +292,23 @@ export const SYNC_MESSAGE_KINDS = Object.keys(kinds) as readonly SyncMessageKind
 export type SyncMessageOf<K extends SyncMessageKind> = t.RecordOf<(typeof kinds)[K]>
 export type SyncMessage = { [K in SyncMessageKind]: SyncMessageOf<K> }[SyncMessageKind]
 
-/** The frame as a value: what connections inside one process hand over. */
+/** The frame as a value, which is how in-process connections pass it. */
 export interface SyncFrame {
   readonly role: 'fabric-sync'
   readonly payload: SyncMessage
 }
 
-/** `dropped` names list elements that could not be read and were left out. */
+/**
+ * The result of decoding a sync frame. `dropped` lists the invalid list elements that were skipped.
+ */
 export type SyncDecodeResult =
   | { readonly message: SyncMessage; readonly dropped: readonly FrameError[] }
   | { readonly rejected: string }
 
 /**
- * @param frame the parsed frame; `frameText` what it was parsed from
- * @param now Unix seconds, default of every missing time stamp
+ * @param frame The parsed frame.
+ * @param frameText The text from which the frame was parsed.
+ * @param now The current time in Unix seconds, used for any missing timestamp.
  */
 export function decodeSync(
   frame: { payload?: unknown },
@@ -327,7 +341,7 @@ export function encodeSync(message: SyncMessage): string {
   return `{"role":"fabric-sync","payload":${(kinds[message.kind] as t.RecordField<SyncMessage>).write(message)}}`
 }
 
-/** Most bytes that an entry or removal adds to a `state` frame. */
+/** Returns the maximum number of bytes that an entry or removal adds to a `state` frame. */
 export function versionedBytes(element: VersionedEntry | VersionedRemoval): number {
   const { entry, key } = tables[element.kind]
   const body =
@@ -337,17 +351,20 @@ export function versionedBytes(element: VersionedEntry | VersionedRemoval): numb
   return textBytes(body) + VERSION_BYTES
 }
 
-/** `[9007199254740991,` and `],` around the entry. */
+/**
+ * The maximum size of the wrapper around an entry: `[9007199254740991,` before it and `],` after
+ * it.
+ */
 const VERSION_BYTES = 20
 
-/** Depth 5 holds every list of the protocol: payload, owners, entries by kind. */
+/** Every list in the protocol (payload, owners, entries by kind) lies within this nesting depth. */
 const LIST_DEPTH_MAX = 5
 
 function countElements(value: unknown, depth: number): number {
   if (typeof value !== 'object' || value === null || depth > LIST_DEPTH_MAX) return 0
   if (Array.isArray(value)) {
     let count = value.length
-    // The members of a tuple do not count as elements; owners and the lists inside them do.
+    // The members of a tuple are not counted as elements, but owners and the lists inside them are.
     if (depth <= 2)
       for (const element of value)
         if (!Array.isArray(element)) count += countElements(element, depth + 1)
@@ -358,13 +375,14 @@ function countElements(value: unknown, depth: number): number {
   return count
 }
 
-/** Bytes of a text in UTF-8, the encoding of every frame. */
+/** Returns the length of a string in bytes of UTF-8, the encoding of every frame. */
 export function textBytes(text: string): number {
   let bytes = text.length
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i)
     if (code < 0x80) continue
-    // The halves of a pair count two each: together the four bytes of their character.
+    // Each half of a surrogate pair counts as two bytes, which adds up to the four bytes of its
+    // character.
     bytes += code < 0x800 || (code >= 0xd800 && code < 0xe000) ? 1 : 2
   }
   return bytes

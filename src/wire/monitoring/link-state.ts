@@ -1,6 +1,6 @@
 /**
- * Link-state routing of a node. Also the dashboard reads it, so this file imports nothing that runs
- * in nodes only.
+ * The link-state routing status of a node. The dashboard also uses this file, so it must not import
+ * code that runs only on nodes.
  */
 import { count, list, mapOf, nullable, type ReadOnly, record, text } from './monitoring-fields.ts'
 

@@ -1,4 +1,4 @@
-/** Which body answers which path below `/mgmt/v1`. */
+/** Maps each path under `/mgmt/v1` to the schema of its response body. */
 import type { TSchema } from 'typebox'
 import { linkStateBody } from './link-state.ts'
 import {
@@ -51,7 +51,8 @@ const answer = <P extends Record<string, TSchema>>(members: P) =>
   record({ ...envelope, ...members })
 
 /**
- * Of every list. `next_cursor` goes on where the page ends, also when something has changed since.
+ * The pagination data of every list. `next_cursor` continues where the page ends, even if the list
+ * has changed in the meantime.
  */
 const page = record({ limit: count, next_cursor: nullable(text), total: count })
 export type ManagementPage = ReadOnly<typeof page>
@@ -62,19 +63,22 @@ const columns = record(
   ),
 )
 
-/** What went wrong, with the HTTP status beside it. */
+/** The body of an error response, which accompanies the HTTP status. */
 const managementError = answer({
   error: record({
     /**
-     * `invalid_request`, `unauthenticated`, `forbidden`, `not_found`, `rate_limited`,
-     * `unavailable`, …
+     * The error code, such as `invalid_request`, `unauthenticated`, `forbidden`, `not_found`,
+     * `rate_limited` or `unavailable`.
      */
     code: text,
-    /** What, where, and what to do. */
+    /** Says what went wrong, where, and what to do about it. */
     message: text,
-    /** `force_needed`: others need the node, and an admin can act all the same with `force`. */
+    /**
+     * `force_needed` means that other nodes depend on this node, and that an admin can proceed
+     * anyway with `force`.
+     */
     reason: optional(oneOf(REFUSAL_REASONS)),
-    /** `suggestions` for a name that is not known. */
+    /** Extra data about the error, such as `suggestions` for an unknown name. */
     details: optional(mapOf(anything)),
   }),
 })
@@ -84,11 +88,14 @@ export const managementAnswers = {
   '/whoami': answer({ ...whoami.properties }),
   '/session': answer({ ...whoami.properties }),
   '/session/code': answer({ code: text, life_seconds: count }),
-  /** All that last, the worst first, and with `state=over` those of the last 24 hours. */
+  /**
+   * Lists all ongoing problems, worst first. With `state=over` it lists the problems that ended in
+   * the last 24 hours.
+   */
   '/problems': answer({ health: fabricHealth, problems: list(problem), page }),
   '/problems/{id}': answer({ problem }),
   '/problems/{id}/acknowledge': answer({ problem }),
-  /** `nodes_pending`: those that have not said yet whether something is wrong. */
+  /** `nodes_pending` counts the nodes that have not yet reported whether they have problems. */
   '/health': answer({
     fabric: healthOf,
     clusters: list(healthOf),
@@ -96,28 +103,28 @@ export const managementAnswers = {
     nodes_pending: count,
     page,
   }),
-  /** Those that run; the one that ends first comes first. */
+  /** Lists the active silences, sorted by end time with the earliest first. */
   '/silences': answer({ silences: list(silence) }),
   '/nodes': answer({ nodes: list(nodeRow), page }),
   '/nodes?as=columns': answer({ columns, page }),
-  /** `debug` where it is asked for: null if the node does not answer. */
+  /** `debug` is included only on request, and is null if the node does not answer. */
   '/nodes/{id}': answer({ node: nodeDetail, debug: optional(anything) }),
   '/nodes/{id}/log': answer({ log: nodeLog }),
   '/nodes/{id}/settings': answer({ settings: nodeSettings }),
-  /** `unknown`: nodes that do not answer, or run an older version. */
+  /** `unknown` lists the nodes that do not answer or that run an older version. */
   '/settings/differences': answer({ differences: list(settingDifference), unknown: list(text) }),
-  /** `accepted`: something still runs there. */
+  /** The status is `accepted` if work is still running on the node. */
   '/node/{id}/drain': answer({
     ...actionResult,
     details: record({ node_id: optional(text), drain: optional(nullable(drainState)) }),
   }),
-  /** What the asker may do, by subject. */
+  /** Lists the actions that the caller may perform, by subject. */
   '/actions': answer({ actions: list(offeredAction) }),
   '/{subject}/{id}/{action}': answer({ ...actionResult }),
   '/topology': answer({ clusters: list(clusterRow), edges: list(clusterEdge), page }),
-  /** One for each cluster but the own. */
+  /** Lists one route for each cluster other than the node's own. */
   '/routes': answer({ routes: list(routeAnswer), page }),
-  /** Null: link-state routing is off. */
+  /** `link_state` is null if link-state routing is off. */
   '/link-state': answer({
     link_state: nullable(linkStateBody),
     entries: list(linkStateEntry),
@@ -133,13 +140,19 @@ export const managementAnswers = {
   }),
   '/catalog?type=topics': answer({ topics: list(topicRow), asked: count, answered: count, page }),
   '/catalog?type=queues': answer({ queues: list(queueRow), asked: count, answered: count, page }),
-  /** Also a member named after the type: the rows of what a system lists. */
+  /**
+   * For a system's table, the response also has a member that is named after the `type` and
+   * contains the rows.
+   */
   '/catalog': answer({ asked: count, answered: count, page }),
   '/systems': answer({ systems: list(systemPage) }),
   '/queues/{cluster}/{name}': answer({ queue: queueDetail }),
-  /** Those that wait, in the order of delivery. */
+  /** Lists the waiting messages in delivery order. */
   '/queues/{cluster}/{name}/messages': answer({ messages: list(messageRow), page }),
-  /** The oldest first. `errors` are those of all, whatever is asked for. */
+  /**
+   * Lists the dead letters, oldest first. `errors` always covers all dead letters, regardless of
+   * the query.
+   */
   '/queues/{cluster}/{name}/dead-letters': answer({
     dead_letters: list(deadLetterRow),
     errors: list(deadLetterGroup),
@@ -156,7 +169,7 @@ export const managementAnswers = {
   '/audit': answer({ records: list(auditRecord), asked: count, answered: count, page }),
   '/audit/{id}/revert': answer({ ...actionResult }),
   '/tokens': answer({ tokens: list(tokenRow), asked: count, answered: count, page }),
-  /** `connected`: all that were asked for, also where a node has more than it lists. */
+  /** `connected` counts all clients that match the query, even if a node has more than it lists. */
   '/clients': answer({
     clients: list(clientRow),
     connected: count,
@@ -172,7 +185,10 @@ export type ManagementAnswer<P extends ManagementPath> = P extends '/nodes?as=co
   ? ManagementColumns
   : ReadOnly<(typeof managementAnswers)[P]>
 
-/** The list of nodes, member by member: half the size of the rows. */
+/**
+ * The list of nodes in columnar form, with one array per member. It is half the size of the row
+ * form.
+ */
 export interface ManagementColumns {
   readonly request_id: string
   readonly observed_at: number
@@ -182,5 +198,5 @@ export interface ManagementColumns {
 export type NodeColumns = { readonly [K in keyof Row]: readonly Row[K][] }
 type Row = ReadOnly<typeof nodeRow>
 
-/** Where all these paths begin. */
+/** The common prefix of all management API paths. */
 export const MANAGEMENT_ROOT = '/mgmt/v1'

@@ -1,31 +1,35 @@
 /**
- * What `GET /mgmt/v1/events` sends, as server-sent events: `id` and `event` repeat `event_id` and
- * `type`.
+ * The server-sent events of `GET /mgmt/v1/events`. The SSE fields `id` and `event` repeat
+ * `event_id` and `type`.
  *
- * Whatever changes the state of something is sent at once, at most four frames a second. Numbers
- * come once a second, and only those that changed. A reader that was away sends the last id as
- * `Last-Event-ID` and gets what it missed, or a `gap`: then it reads everything anew.
+ * State changes are sent immediately, in at most four frames per second. Metrics are sent once a
+ * second, and only those that changed. A client that reconnects sends its last event id as
+ * `Last-Event-ID` and gets the events that it missed. If they are no longer available, it gets a
+ * `gap` event and must reload everything.
  */
 
 import type { Change, FabricHealth, NodeRow, Problem } from './management.ts'
 import type { NodeColumns } from './management-answers.ts'
 
 interface Payloads {
-  /** The first frame: what the reader has is as old as this. */
+  /** The first event of a stream. The client's data is current as of this event. */
   hello: { readonly oldest_event_id: string | null }
-  /** Some events are lost: read everything anew. */
+  /** Some events have been lost, so the client must reload everything. */
   gap: { readonly oldest_event_id: string | null }
-  /** A problem began, changed or ended; with it, how the fabric is. */
+  /**
+   * A problem began, changed or ended. The event also carries the resulting health of the fabric.
+   */
   problem: { readonly problem: Problem; readonly health: FabricHealth }
-  /** Nodes that came, or whose state, name or version changed. */
+  /** Nodes that joined, or whose state, name or version changed. */
   nodes: { readonly nodes: readonly NodeRow[] }
   /** Nodes that are no longer listed at all. */
   nodes_removed: { readonly node_ids: readonly string[] }
   /**
-   * Vitals that changed: `node_id` and the vitals of {@link NodeColumns}, the others are left out.
+   * Vitals that changed. The event has `node_id` and the vitals columns of {@link NodeColumns}, and
+   * omits the other columns.
    */
   numbers: { readonly columns: Pick<NodeColumns, 'node_id' | 'observed_at'> & Partial<NodeColumns> }
-  /** An entry of the list of changes. */
+  /** A new entry in the change history. */
   change: { readonly change: Change }
 }
 

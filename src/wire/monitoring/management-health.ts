@@ -1,4 +1,7 @@
-/** How fabric, clusters and nodes are, and why, as `GET /mgmt/v1/health` answers it. */
+/**
+ * The health of the fabric, its clusters and its nodes, with the causes, as `GET /mgmt/v1/health`
+ * returns it.
+ */
 import { MANAGED_STATUSES, PROBLEM_SEVERITIES } from './management.ts'
 import {
   amount,
@@ -13,30 +16,30 @@ import {
 } from './monitoring-fields.ts'
 
 const healthCause = record({
-  /** Of its problem; where no problem is known of it, the status. */
+  /** The code of the underlying problem, or the status if no problem is known. */
   code: text,
   severity: oneOf(PROBLEM_SEVERITIES),
-  /** What it is about: a node, a function, a queue. */
+  /** The node, function or queue that the cause concerns. */
   subject: text,
-  /** One sentence. */
+  /** A one-sentence description of the cause. */
   text,
   since: nullable(time),
-  /** May be empty. */
+  /** A suggested CLI command, or an empty string if there is none. */
   suggested_command: text,
-  /** `/problems/{id}` has the rest. */
+  /** The id under which `/problems/{id}` returns the details. */
   problem_id: nullable(text),
 })
 export type HealthCause = ReadOnly<typeof healthCause>
 
 export const healthOf = record({
   scope: oneOf(['fabric', 'cluster', 'node'] as const),
-  /** Of a node its URL; of the fabric `fabric`. */
+  /** The URL for a node, the cluster id for a cluster, and `fabric` for the fabric. */
   id: text,
   name: text,
   status: oneOf(MANAGED_STATUSES),
   failed_percent: nullable(amount),
   messages_waiting: nullable(count),
-  /** The worst first. At least one, unless it is healthy. */
+  /** The causes of the status, worst first. There is at least one unless the status is healthy. */
   causes: list(healthCause),
 })
 export type HealthOf = ReadOnly<typeof healthOf>

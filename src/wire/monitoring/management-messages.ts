@@ -1,6 +1,6 @@
 /**
- * Messages of a queue, one by one: those that wait, and those that were given up. Whoever reads
- * them needs a token, as their contents are shown.
+ * The individual messages of a queue, both waiting messages and dead letters. Reading them requires
+ * a token, because their contents are shown.
  */
 import {
   anything,
@@ -15,18 +15,18 @@ import {
   time,
 } from './monitoring-fields.ts'
 
-/** Of a payload that is shown. */
+/** The maximum length of a displayed payload. */
 export const PAYLOAD_SHOWN_MAX = 4_000
 
 export const messageRow = record({
   message_id: text,
   topic: text,
   sent_at: time,
-  /** How often it was delivered. */
+  /** The number of times that the message has been delivered. */
   attempts: count,
-  /** The payload as JSON text, or its beginning. */
+  /** The payload as JSON text, which may be truncated. */
   payload: text,
-  /** Whether `payload` is only the beginning. */
+  /** Whether `payload` has been truncated. */
   is_cut: flag,
   headers: mapOf(anything),
 })
@@ -35,21 +35,22 @@ export type MessageRow = ReadOnly<typeof messageRow>
 export const deadLetterRow = record({
   ...messageRow.properties,
   /**
-   * What its last consumer reported; `reason` where it reported nothing. Letters with the same
-   * error can be sent back or deleted together.
+   * The error that the last consumer reported, or `reason` if it reported none. Dead letters with
+   * the same error can be redriven or deleted together.
    */
   error: text,
-  /** The rule by which the queue gave it up: `Max retries exceeded`. */
+  /** The rule by which the queue dead-lettered the message, such as `Max retries exceeded`. */
   reason: text,
   died_at: time,
-  /** Who had it. */
+  /** The consumers that received the message. */
   consumers: list(text),
 })
 export type DeadLetterRow = ReadOnly<typeof deadLetterRow>
 
 /**
- * Dead letters with one error, as the latest has it: errors that differ only in an id, an address
- * or a time are one. The most frequent comes first.
+ * A group of dead letters with the same error. Errors that differ only in an id, an address or a
+ * time count as the same, and `error` is the text of the latest one. Groups are listed with the
+ * most frequent first.
  */
 export const deadLetterGroup = record({ error: text, count, last_at: nullable(time) })
 export type DeadLetterGroup = ReadOnly<typeof deadLetterGroup>

@@ -1,4 +1,4 @@
-/** The settings of nodes, as `/nodes/{id}/settings` and `/settings/differences` answer them. */
+/** The settings of nodes, as `/nodes/{id}/settings` and `/settings/differences` return them. */
 import {
   anything,
   flag,
@@ -12,17 +12,20 @@ import {
 
 export const nodeSettings = record({
   node_id: text,
-  /** Null: the node was started without a settings file. */
+  /** The settings file, or null if the node was started without one. */
   file: nullable(text),
-  /** When some were last changed while the node ran; null: never. */
+  /** When a setting was last changed at run time, or null if none has been. */
   changed_at: nullable(time),
   settings: list(
     record({
-      /** As a file names it: `persistence_config.mode`. */
+      /** The name of the setting as written in a file, such as `persistence_config.mode`. */
       name: text,
-      /** Secrets are masked. */
+      /** The value of the setting. Secrets are masked. */
       value: anything,
-      /** `--port`, `MPREG_PORT`, `node.toml, line 3`; null: it is the default. */
+      /**
+       * Where the value came from, such as `--port`, `MPREG_PORT` or `node.toml, line 3`. It is
+       * null for a default value.
+       */
       from: nullable(text),
     }),
   ),
@@ -32,9 +35,12 @@ export type NodeSettings = ReadOnly<typeof nodeSettings>
 /** A setting with more than one value in a cluster. Secrets are not compared. */
 export const settingDifference = record({
   name: text,
-  /** Names, addresses and places of files: each node has its own. */
+  /**
+   * True for settings that are expected to differ between nodes, such as names, addresses and file
+   * paths.
+   */
   by_nature: flag,
-  /** The one that most nodes have comes first. */
+  /** The distinct values, with the most common one first. */
   values: list(record({ value: anything, nodes: list(text) })),
 })
 export type SettingDifference = ReadOnly<typeof settingDifference>

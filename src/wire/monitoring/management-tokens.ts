@@ -1,19 +1,19 @@
-/** Signed tokens of persons and programs, as `GET /mgmt/v1/tokens` lists them. */
+/** The signed tokens of users and applications, as `GET /mgmt/v1/tokens` lists them. */
 import { MANAGEMENT_ROLES } from './management.ts'
 import { nullable, oneOf, type ReadOnly, record, text, time } from './monitoring-fields.ts'
 
 export const tokenRow = record({
-  /** Revokes it. It lets nobody in. */
+  /** The id to use when revoking the token. It is not a secret and grants no access. */
   token_id: text,
-  /** Of the person or program; empty: no node knows it. */
+  /** The name of the user or application, or an empty string if no node knows it. */
   name: text,
-  /** Null: no node knows it. */
+  /** The token's role, or null if no node knows it. */
   role: nullable(oneOf(MANAGEMENT_ROLES)),
   created_at: nullable(time),
-  /** Null: it was created outside the nodes that answer. */
+  /** Who created the token, or null if it was not created on any of the nodes that answered. */
   created_by: nullable(text),
   expires_at: time,
-  /** At any node that answers; null: never. */
+  /** When the token was last used on any node that answered, or null if it never was. */
   used_at: nullable(time),
   revoked_at: nullable(time),
   revoked_by: nullable(text),

@@ -1,11 +1,11 @@
 /**
- * What a node knows of the whole fabric, as the dashboard and other tools read it below `/mgmt/v1`.
+ * A node's view of the whole fabric, as the dashboard and other tools read it under `/mgmt/v1`.
  *
- * Every answer has a `request_id` and `observed_at`. Times are Unix seconds. Null is "not known",
- * never zero: a Python node reports no numbers, and a node that has just started knows nothing of
- * yesterday. Names come from other nodes, so readers show them as text only; commands are ready to
- * be run, and quoted. management-answers.ts says which record answers which path, and
- * management-events.ts what the stream sends.
+ * Every response has a `request_id` and an `observed_at`. Times are in Unix seconds. Null means
+ * "unknown", never zero: a Python node reports no metrics, and a node that has just started has no
+ * history. Names come from other nodes, so clients must display them as plain text only. Commands
+ * are already quoted and ready to run. management-answers.ts maps each path to its response record,
+ * and management-events.ts describes the event stream.
  */
 import { actionCall } from './management-actions.ts'
 import { silence } from './management-silences.ts'
@@ -29,8 +29,8 @@ import {
 // ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Of nodes and clusters. `unavailable`: gone without a goodbye, or out of reach. `drained`: takes
- * no new work, on purpose.
+ * The statuses of nodes and clusters. `unavailable` means unreachable, or down without an orderly
+ * shutdown. `drained` means deliberately taking no new work.
  */
 export const MANAGED_STATUSES = [
   'healthy',
@@ -44,62 +44,68 @@ export type ManagedStatus = (typeof MANAGED_STATUSES)[number]
 const managedStatus = oneOf(MANAGED_STATUSES)
 
 /**
- * The numbers that each node sends with its sign of life: at most half a minute old. All null for a
- * node that sends none.
+ * The metrics that each node sends with its heartbeat. They are at most half a minute old. All of
+ * them are null for a node that sends none.
  */
 export const vitals = record({
   calls_per_second: nullable(amount),
   failed_percent: nullable(amount),
   p95_ms: nullable(amount),
-  /** p99 of the event loop's delay. */
+  /** The 99th percentile of the event loop delay. */
   loop_delay_ms: nullable(amount),
-  /** Of one core: 100 is one core in use. */
+  /** CPU use as a percentage of one core, so 100 means one fully used core. */
   cpu_percent: nullable(amount),
   memory_bytes: nullable(amount),
-  /** In all queues of the node, without those whose delay has not ended. */
+  /**
+   * The number of messages waiting in all queues of the node, excluding those that are still
+   * delayed.
+   */
   messages_waiting: nullable(count),
   started_at: nullable(time),
 })
 export type Vitals = ReadOnly<typeof vitals>
 
 /**
- * A row of the list of nodes. With `as=columns` the answer has one array for each of these members,
- * in the same order.
+ * A row in the list of nodes. With `as=columns`, the response instead has one array for each of
+ * these members, all in the same node order.
  */
 export const nodeRow = record({
-  /** Its URL. */
+  /** The node's URL. */
   node_id: text,
-  /** Its `name` setting; the host and port where it announces none. */
+  /** The node's `name` setting, or its host and port if it announces no name. */
   name: text,
   cluster_id: text,
   region: nullable(text),
   status: managedStatus,
   /**
-   * Why it is not healthy, in a few words: `gone since 02:41` is for the reader to write, `gone`
-   * stands here. Empty when healthy.
+   * Why the node is not healthy, in a few words, or an empty string if it is healthy. The text has
+   * no times: it says `gone`, and the client may expand that to `gone since 02:41`.
    */
   reason: text,
-  /** The worst problem about it. */
+  /** The id of the worst problem that concerns the node. */
   problem_id: nullable(text),
-  /** Of the software; null for Python nodes. */
+  /** The node's software version, or null for a Python node. */
   version: nullable(text),
-  /** When it last showed a sign of life. */
+  /** When the node was last seen alive. */
   last_seen: time,
-  /** When its vitals were taken; null without any. */
+  /** When the node's vitals were measured, or null if it has reported none. */
   observed_at: nullable(time),
   ...vitals.properties,
 })
 export type NodeRow = ReadOnly<typeof nodeRow>
 
-/** A kind of work that a node did, and who does it now. */
+/** A kind of work that a node has handled, and the other nodes that can handle it now. */
 const nodeWork = record({
-  /** `function`, `queue`, `topic`, or the namespace of what a further system of the node offers. */
+  /**
+   * `function`, `queue`, `topic`, or the namespace of a resource that another system of the node
+   * offers.
+   */
   kind: text,
   name: text,
   version: nullable(text),
-  /** Nodes that have it too. */
+  /** The other nodes that also offer it. */
   others: list(text),
-  /** How many there are in all: `others` names the first. */
+  /** The total number of other nodes. `others` lists only the first few. */
   others_count: count,
 })
 export type NodeWork = ReadOnly<typeof nodeWork>
@@ -112,47 +118,59 @@ const nodeLink = record({
   direction: nullable(oneOf(['dialed', 'accepted', 'both'] as const)),
   since: nullable(time),
   round_trip_ms: nullable(amount),
-  /** Why it is down. Empty when up. */
+  /** Why the link is down, or an empty string if it is up. */
   reason: text,
 })
 export type NodeLink = ReadOnly<typeof nodeLink>
 
-/** Something that was seen at a moment: `eu-pay-01: failure detection found it dead`. */
+/**
+ * An observation that a node made at some time, such as `eu-pay-01: failure detection found it
+ * dead`.
+ */
 export const sighting = record({ at: nullable(time), by: text, text })
 export type Sighting = ReadOnly<typeof sighting>
 
-/** Of a node that was taken out of service, until it is taken back or starts again. */
+/**
+ * The state of a node that has been taken out of service. It applies until the node is put back
+ * into service or restarts.
+ */
 export const drainState = record({
   since: time,
-  /** What has to end before it can stop without loss. */
+  /** The work that must finish before the node can stop without loss. */
   left: list(record({ what: text, count })),
-  /** Clients that are connected to it. */
+  /** The number of clients connected to the node. */
   clients: count,
-  /** Once nothing is left it ends, and is started again. */
+  /** If true, the node restarts once no work is left. */
   restarting: optional(flag),
 })
 export type DrainState = ReadOnly<typeof drainState>
 
 export const nodeDetail = record({
   ...nodeRow.properties,
-  /** False: it does not answer, and this is what the node asked knows of it. */
+  /**
+   * Whether the node answers. If it does not, this record contains what the queried node knows
+   * about it.
+   */
   answers: flag,
   capabilities: list(text),
   resources: list(text),
   tags: list(text),
   urls: list(text),
   monitoring_url: nullable(text),
-  /** Null: it takes work, or does not answer. */
+  /** The drain state, or null if the node accepts work or does not answer. */
   drain: nullable(drainState),
   links: list(nodeLink),
   work: list(nodeWork),
-  /** What its further systems count: `/metrics/timeline` knows them by these names, too. */
+  /**
+   * The names of the metrics of the node's additional systems. `/metrics/timeline` accepts these
+   * names too.
+   */
   metrics: list(text),
-  /** Oldest first: for a node that is gone, what the others saw. */
+  /** For a node that is down, what the other nodes observed, oldest first. */
   sightings: list(sighting),
-  /** Of a node that is gone: what it reported last, and when. */
+  /** For a node that is down, the last vitals that it reported and their time. */
   last_report: optional(record({ observed_at: time, ...vitals.properties })),
-  /** Runs and explains, ready to copy. */
+  /** Suggested CLI commands for this node, ready to copy. */
   commands: list(text),
 })
 export type NodeDetail = ReadOnly<typeof nodeDetail>
@@ -163,96 +181,109 @@ export type NodeDetail = ReadOnly<typeof nodeDetail>
 export const PROBLEM_SEVERITIES = ['critical', 'warning', 'info'] as const
 export type ProblemSeverity = (typeof PROBLEM_SEVERITIES)[number]
 
-/** A part of a sentence that names something with a page of its own. */
+/** A part of a sentence that names a resource with its own dashboard page. */
 export const subject = record({
   kind: oneOf(['node', 'cluster', 'function', 'topic', 'queue', 'call'] as const),
-  /** What the page is found by: a node's URL, `CLUSTER/NAME` for a queue, else the name. */
+  /**
+   * The id of the resource's page: the URL for a node, `CLUSTER/NAME` for a queue, and otherwise
+   * the name.
+   */
   id: text,
-  /** As it stands in the sentence. */
+  /** The text as it appears in the sentence. */
   text,
 })
 export type Subject = ReadOnly<typeof subject>
 
-/** What a problem brings about. */
+/** A secondary fault that a problem causes. */
 export const consequence = record({ code: text, summary: text, subjects: list(subject) })
 
 export const acknowledgement = record({
   at: time,
-  /** The token that was shown and where from, or the machine. */
+  /**
+   * Who acknowledged the problem: the token that was presented and the address that it came from,
+   * or else the machine.
+   */
   by: text,
-  /** What they want others to know. */
+  /** A note for other operators. */
   note: optional(text),
   /**
-   * When the problem counts as new again. Absent: it is acknowledged until it is over or gets
-   * worse.
+   * When the acknowledgement expires and the problem counts as new again. If absent, it lasts until
+   * the problem ends or gets worse.
    */
   until: optional(time),
 })
 export type Acknowledgement = ReadOnly<typeof acknowledgement>
 
-/** One fault, whoever saw it. The same words and codes as `mpreg doctor`. */
+/**
+ * One fault, regardless of how many nodes observed it. It uses the same wording and codes as `mpreg
+ * doctor`.
+ */
 export const problem = record({
   /**
-   * The same for as long as it lasts, at every node: from its code, its subject and when it began.
+   * The id is derived from the problem's code, subject and start time, so it is the same on every
+   * node for as long as the problem lasts.
    */
   id: text,
   code: text,
   severity: oneOf(PROBLEM_SEVERITIES),
-  /** One sentence. */
+  /** A one-sentence description of the problem. */
   summary: text,
   /** What to do, in one sentence. */
   remedy: text,
-  /** Shows more, or does it. May be empty. */
+  /** A CLI command that shows more detail or applies the remedy. It may be empty. */
   command: text,
   /**
-   * Whose machine the command is for: a node, or the address of a client. Absent: it does the same
-   * on any.
+   * The machine on which to run the command, given as a node or a client's address. If absent, the
+   * command does the same on any machine.
    */
   machine: optional(text),
   /**
-   * What it is about: a peer, a function, a queue. Absent: the node is of a version that does not
-   * report it.
+   * The peer, function or queue that the problem concerns. It is absent if the node's version does
+   * not report it.
    */
   subject: optional(text),
   subjects: list(subject),
-  /** When it was first seen. */
+  /** When the problem was first seen. */
   since: time,
-  /** When it was last confirmed. */
+  /** When the problem was last confirmed. */
   last_at: time,
-  /** When it was over; null while it lasts. */
+  /** When the problem ended, or null while it is ongoing. */
   until: nullable(time),
-  /** Nodes it is about. */
+  /** The nodes that the problem concerns. */
   nodes: list(text),
   nodes_count: count,
-  /** What was seen, each line by one node. */
+  /** The observations behind the problem. Each line comes from one node. */
   evidence: list(text),
-  /** What it brings about: faults that would be problems of their own without it. */
+  /** The faults that this problem causes, which would otherwise be listed as separate problems. */
   consequences: list(consequence),
   acknowledged: nullable(acknowledgement),
-  /** The planned work that it belongs to: it notifies nobody. Absent: none. */
+  /**
+   * The silence that covers this problem, if there is one. A silenced problem sends no
+   * notifications.
+   */
   silenced: optional(silence),
 })
 export type Problem = ReadOnly<typeof problem>
 
 export const fabricHealth = record({
-  /** The worst of its problems; `info` does not count. */
+  /** The severity of the fabric's worst problem, ignoring `info` problems. */
   status: oneOf(['healthy', 'warning', 'critical'] as const),
-  /** Since when it has had that status, as far as the node asked can know. */
+  /** When the fabric entered this status, as far as the queried node knows. */
   since: time,
-  /** The node asked has watched since then: before that, nothing is known. */
+  /** When the queried node started observing. Nothing is known about earlier times. */
   known_since: time,
   critical: count,
   warnings: count,
   nodes: count,
-  /** Nodes that do their work. */
+  /** The number of nodes that are healthy. */
   nodes_healthy: count,
   /**
-   * Nodes that are there and have not said yet whether something is wrong, the node asked included.
-   * Above 0, an empty list of problems does not mean that all is well. Absent: the node is of a
-   * version that does not count them.
+   * The number of live nodes, including the queried one, that have not yet reported whether they
+   * have problems. While it is above 0, an empty list of problems does not mean that all is well.
+   * It is absent if the node's version does not count them.
    */
   nodes_pending: optional(count),
-  /** The last problem that is over. */
+  /** The problem that ended most recently. */
   last_problem: nullable(problem),
 })
 export type FabricHealth = ReadOnly<typeof fabricHealth>
@@ -274,15 +305,20 @@ export const clusterRow = record({
 })
 export type ClusterRow = ReadOnly<typeof clusterRow>
 
-/** A link between two clusters; it stands once, in the order of the alphabet. */
+/**
+ * A link between two clusters. Each link is listed once, with its clusters in alphabetical order.
+ */
 export const clusterEdge = record({
   source_cluster: text,
   target_cluster: text,
   status: oneOf(['up', 'down'] as const),
   latency_ms: nullable(amount),
-  /** When a lost link broke. */
+  /** For a link that is down, the time when it failed. */
   since: nullable(time),
-  /** `link`: the node asked has one itself. `route`: another cluster announced it. */
+  /**
+   * How the link is known. `link` means that the queried node has such a link itself, and `route`
+   * that another cluster announced it.
+   */
   known_by: oneOf(['link', 'route', 'link_state'] as const),
 })
 export type ClusterEdge = ReadOnly<typeof clusterEdge>
@@ -292,22 +328,22 @@ const routeOption = record({
   hops: count,
   latency_ms: nullable(amount),
   chosen: flag,
-  /** Why it was chosen, or was not. */
+  /** Why this route was or was not chosen. */
   reason: text,
 })
 export type RouteOption = ReadOnly<typeof routeOption>
 
-/** The way from one cluster to another, and the ways not taken. */
+/** The route from one cluster to another, and the alternatives that were not chosen. */
 export const routeAnswer = record({
   from: text,
   to: text,
-  /** Null: there is no way. */
+  /** The chosen path, or null if there is no route. */
   path: nullable(list(text)),
-  /** One sentence. */
+  /** A one-sentence explanation of the result. */
   reason: text,
   /**
-   * The node whose view this is; another one than that of `from` where that cluster could not be
-   * asked.
+   * The node whose view this is. If the `from` cluster could not be queried, it is a node of
+   * another cluster.
    */
   seen_by: text,
   options: list(routeOption),
@@ -315,15 +351,15 @@ export const routeAnswer = record({
 })
 export type RouteAnswer = ReadOnly<typeof routeAnswer>
 
-/** What one node reports of the links of its cluster: an entry of the link-state database. */
+/** An entry in the link-state database: one node's report of its cluster's links. */
 export const linkStateEntry = record({
   /** The cluster whose links these are. */
   origin: text,
   area: nullable(text),
-  /** The node that reports them. */
+  /** The node that reported the links. */
   creator: text,
   sequence: count,
-  /** By the clock of that node. */
+  /** The time of the report, by the reporting node's clock. */
   advertised_at: time,
   neighbors: list(record({ cluster_id: text, latency_ms: amount })),
 })
@@ -334,24 +370,24 @@ export type LinkStateEntry = ReadOnly<typeof linkStateEntry>
 
 export const functionRow = record({
   name: text,
-  /** Highest first. */
+  /** The registered versions, highest first. */
   versions: list(text),
   nodes: count,
   clusters: list(text),
-  /** Healthy only if a node can run it and its calls succeed. */
+  /** The status is healthy only if some node can run the function and its calls succeed. */
   status: managedStatus,
-  /** Of the nodes that could be asked: see `asked`. */
+  /** The call metrics cover only the nodes that could be queried (see `asked` in the response). */
   calls_per_second: nullable(amount),
   failed_percent: nullable(amount),
   p95_ms: nullable(amount),
-  /** Calls in the last hour that no node took. */
+  /** The number of calls in the last hour that no node accepted. */
   refused: count,
   resources: list(text),
-  /** One sentence by whoever registered it. */
+  /** The one-sentence description given when the function was registered. */
   doc: text,
   /**
-   * The last time it threw, within the hour, and where that was. Errors that blame the caller do
-   * not count.
+   * The last error that the function threw within the past hour, with its time and node. Errors
+   * that blame the caller are not included.
    */
   last_error: optional(nullable(record({ text, at: time, node_id: text }))),
 })
@@ -366,9 +402,9 @@ export const topicRow = record({
 })
 export type TopicRow = ReadOnly<typeof topicRow>
 
-/** Nodes that are alike in what speaks for and against them. */
+/** A group of candidate nodes that have the same reasons for and against them. */
 const candidateGroup = record({
-  /** The first few. */
+  /** The first few nodes of the group. */
   nodes: list(record({ node_id: text, name: text, cluster_id: text })),
   count,
   qualifies: flag,
@@ -378,12 +414,12 @@ const candidateGroup = record({
 })
 export type CandidateGroup = ReadOnly<typeof candidateGroup>
 
-/** Calls that were refused for one reason. */
+/** A group of calls that were refused for the same reason. */
 const refusalRow = record({
   code: text,
   text,
   count,
-  /** Null: before it was written down who called. */
+  /** The caller, or null for refusals from before callers were recorded. */
   caller: nullable(text),
   since: time,
   last_at: time,
@@ -400,23 +436,24 @@ const callerRow = record({
 export type CallerRow = ReadOnly<typeof callerRow>
 
 /**
- * Where a call, a publication or a message would go from here, or an entry of the cache is, and
- * why: what `mpreg explain` says.
+ * Explains where a call, publication or queue message would go from this node, or where a cache
+ * entry is, and why. It is what `mpreg explain` shows.
  */
 export const resolution = record({
-  /** `function`, `topic`, `queue`, or what another system explains. */
+  /** `function`, `topic`, `queue`, or a kind that another system can explain. */
   kind: text,
   name: text,
   verdict: text,
-  /** One sentence. */
+  /** A one-sentence explanation of the verdict. */
   reason: text,
   since: nullable(time),
-  /** The chosen one first, then those that would do, then the others. */
+  /** The candidates: first the chosen one, then those that also qualify, then the rest. */
   candidates: list(candidateGroup),
   callers: list(callerRow),
   refusals: list(refusalRow),
   /**
-   * What it is judged by, and what was done: the latest last. Absent: nothing but the candidates.
+   * The facts behind the verdict and the actions taken, oldest first. It is absent if the
+   * candidates are the only evidence.
    */
   evidence: optional(list(record({ what: text, at: nullable(time), text }))),
   commands: list(text),
@@ -427,9 +464,9 @@ export type Resolution = ReadOnly<typeof resolution>
 // ──────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * What happens in a queue. `stuck`: its messages are not handled, for the reason in `summary`.
- * `full`: it rejects messages. `growing`: it fills faster than it drains. `later`: all messages
- * wait for their time.
+ * The states that a queue can be in. `stuck` means that its messages are not being handled, for the
+ * reason given in `summary`. `full` means that it rejects messages, `growing` that it fills faster
+ * than it drains, and `later` that all its messages are delayed.
  */
 const QUEUE_VERDICTS = [
   'idle',
@@ -447,31 +484,31 @@ export type QueueVerdict = (typeof QUEUE_VERDICTS)[number]
 export const queueRow = record({
   name: text,
   cluster_id: text,
-  /** Nodes that have it: several where they share it. */
+  /** The nodes that host the queue. There are several if the queue is shared. */
   nodes: list(text),
   /**
-   * As bad as its worst problem. `drained`: its messages wait on purpose, for a paused queue or a
-   * consumer that comes at times.
+   * The status follows the queue's worst problem. `drained` means that messages are waiting on
+   * purpose, because the queue is paused or its consumer connects only occasionally.
    */
   status: managedStatus,
   verdict: oneOf(QUEUE_VERDICTS),
-  /** The verdict in words: `empty in 50 s`. */
+  /** The verdict in words, such as `empty in 50 s`. */
   summary: text,
-  /** By an operator. Absent: from a node of an older version. */
+  /** Whether an operator has paused the queue. Nodes of older versions omit this. */
   paused: optional(flag),
   since: nullable(time),
   waiting: count,
   waiting_max: count,
-  /** Of the waiting ones: their delay has not ended. */
+  /** The number of waiting messages that are still delayed. */
   delayed: count,
   in_flight: count,
   consumers: count,
   sent_per_second: nullable(amount),
   acknowledged_per_second: nullable(amount),
-  /** When the message that waits longest was sent. */
+  /** When the oldest waiting message was sent. */
   oldest_at: nullable(time),
   dead_letters: count,
-  /** When it will be full, or empty, if all goes on as in the last minutes. */
+  /** When the queue will be full, or empty, if the trend of the last few minutes continues. */
   full_at: nullable(time),
   empty_at: nullable(time),
   problem_id: nullable(text),
@@ -480,7 +517,7 @@ export type QueueRow = ReadOnly<typeof queueRow>
 
 export const queueDetail = record({
   ...queueRow.properties,
-  /** Those that are gone stay for a while. */
+  /** The queue's consumers. Those that have disconnected stay in the list for a while. */
   consumer_list: list(
     record({
       id: text,
@@ -488,33 +525,45 @@ export const queueDetail = record({
       node_name: text,
       status: oneOf(['here', 'gone'] as const),
       in_flight: count,
-      /** When it last asked for messages; null: it has them sent. */
+      /** When the consumer last polled for messages, or null if messages are pushed to it. */
       last_at: nullable(time),
       /**
-       * Its program, process and machine, as in `mailer 4711 on host-3`; null: it did not say.
-       * Nodes of older releases leave out this and what follows.
+       * The consumer's application, process id and host, as in `mailer 4711 on host-3`, or null if
+       * it did not report them. Nodes of older releases omit this member and the following ones.
        */
       program: optional(nullable(text)),
-      /** Of its machine; null: not known, as where it is connected to another node. */
+      /**
+       * The address of the consumer's host, or null if it is unknown, for example because the
+       * consumer is connected to another node.
+       */
       address: optional(nullable(text)),
-      /** Null: it has acknowledged nothing yet, or the node does not know. */
+      /**
+       * When the consumer last acknowledged a message, or null if it has not yet done so or the
+       * node does not know.
+       */
       last_acknowledged_at: optional(nullable(time)),
-      /** When it got the first of the messages that it has; null: it has none. */
+      /**
+       * When the consumer received the oldest message that it still holds, or null if it holds
+       * none.
+       */
       holding_since: optional(nullable(time)),
     }),
   ),
-  /** The reason is the error that their consumer reported, if it did. */
+  /**
+   * Dead letter counts by reason. The reason is the error that the consumer reported, if it
+   * reported one.
+   */
   dead_letters_by_reason: list(record({ reason: text, count, last_at: time })),
   /**
-   * Waiting messages that a limit holds, and the keys with the most. Absent: the queue has no
-   * limits for each key.
+   * The number of waiting messages that are held back by a per-key limit, and the keys with the
+   * most of them. It is absent if the queue has no per-key limits.
    */
   held_by_key: optional(
     record({ messages: count, keys: list(record({ key: text, messages: count, limit: text })) }),
   ),
   /**
-   * Jobs that wait for other jobs: the oldest, each with the first job that it waits for. Absent:
-   * there are none.
+   * The jobs that are waiting for other jobs. It lists the oldest ones, each with its first
+   * unfinished dependency, and is absent if no job is blocked.
    */
   blocked_jobs: optional(
     record({
@@ -522,15 +571,18 @@ export const queueDetail = record({
       oldest: list(
         record({
           job_id: text,
-          /** Null: all have completed, and the queue has not accepted the job yet. */
+          /**
+           * The first unfinished dependency. It is null if all dependencies have completed but the
+           * queue has not accepted the job yet.
+           */
           waits_for: nullable(record({ queue_name: text, job_id: text })),
-          /** Jobs that have not completed. */
+          /** The number of dependencies that have not completed. */
           open: count,
         }),
       ),
     }),
   ),
-  /** As `queue_info` answers it. */
+  /** The queue's configuration, as `queue_info` returns it. */
   config: mapOf(anything),
   commands: list(text),
 })
@@ -539,41 +591,44 @@ export type QueueDetail = ReadOnly<typeof queueDetail>
 // ── Other systems
 // ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A row of what a system shows, besides the columns that it declares. */
+/**
+ * The members that every row of a system's table has, in addition to the columns that the system
+ * declares.
+ */
 export interface SystemRow {
   readonly node_id: string
-  /** Of the node, unless the row has one of its own. */
+  /** The row's own name if it has one, and otherwise the node's name. */
   readonly name: string
   readonly cluster_id: string
-  /** Rows with the same are one, whichever nodes have them. */
+  /** Rows with the same id are treated as one row, whichever nodes report them. */
   readonly id?: string
-  /** Whether somebody has to look at it. */
+  /** Whether the row needs an operator's attention. */
   readonly mark?: 'ok' | 'info' | 'warning' | 'critical'
   readonly [column: string]: unknown
 }
 
 const systemTable = record({
-  /** For `/catalog?type=`. */
+  /** The value to pass as `/catalog?type=`. */
   type: text,
   title: text,
-  /** What a row is, in the singular. */
+  /** The singular noun for what one row represents. */
   row: text,
   /**
-   * By importance, each with a description. Units are part of the names: `used_bytes`,
-   * `reads_per_second`.
+   * The columns with their descriptions, most important first. Units are part of the names, as in
+   * `used_bytes` and `reads_per_second`.
    */
   columns: mapOf(text),
-  /** Stands in place of an empty table. */
+  /** The text shown in place of an empty table. */
   none: text,
-  /** Null: its rows have no explanations. */
+  /** How to get an explanation for a row, or null if the table's rows have none. */
   explain: nullable(
     record({
-      /** For `/routes/resolve?KIND=`. */
+      /** The KIND to use in `/routes/resolve?KIND=`. */
       kind: text,
-      /** What the name is that of. */
+      /** The kind of thing that the name to be explained refers to. */
       subject: text,
       question: text,
-      /** Of a name. */
+      /** An example of a name that can be explained. */
       example: text,
     }),
   ),
@@ -581,23 +636,25 @@ const systemTable = record({
 export type SystemTable = ReadOnly<typeof systemTable>
 
 /**
- * What a system of the nodes shows of itself: tables, charts and explanations, declared by its
- * definition.
+ * The dashboard page of a system, with the tables, charts and explanations that the system's
+ * definition declares.
  */
 export const systemPage = record({
   name: text,
-  /** Below `/ui/`. */
+  /** The path of the page, relative to `/ui/`. */
   path: text,
   title: text,
   about: text,
-  /** Whether any node known here has it. */
+  /** Whether any known node runs the system. */
   in_use: flag,
-  /** How to get it. */
+  /** Advice on how to enable the system, for when no node runs it. */
   where_none: text,
-  /** Of the problems that it can have. */
+  /** The codes of the problems that the system can report. */
   codes: list(text),
   tables: list(systemTable),
-  /** For `/metrics/timeline?scope=system:NAME&metric=`. */
+  /**
+   * The charts of the page. Their data comes from `/metrics/timeline?scope=system:NAME&metric=`.
+   */
   charts: list(record({ metric: text, title: text })),
 })
 export type SystemPage = ReadOnly<typeof systemPage>
@@ -609,65 +666,68 @@ export const CALL_OUTCOMES = ['refused', 'failed', 'slow'] as const
 export type CallOutcomeKind = (typeof CALL_OUTCOMES)[number]
 
 export const callRow = record({
-  /** Of the request: `/timelines/{id}` has its story. */
+  /** The id of the request. `/timelines/{id}` returns its timeline. */
   id: text,
   trace_id: nullable(text),
   at: time,
   function: text,
   caller: text,
-  /** Where it ran; null: nowhere. */
+  /** The node on which the call ran, or null if it did not run. */
   node_id: nullable(text),
   outcome: oneOf(CALL_OUTCOMES),
   duration_ms: nullable(amount),
-  /** The error, or what took the time. */
+  /** The error, or what made the call slow. */
   reason: text,
 })
 export type CallRow = ReadOnly<typeof callRow>
 
-/** A stretch of a call's time on one node. */
+/** A span of a call: one stretch of its time on one node. */
 export const callSpan = record({
   node_id: text,
   node_name: text,
   name: text,
   started_at: time,
   duration_ms: amount,
-  /** How deep it lies in the call. */
+  /** The nesting depth of the span within the call. */
   depth: count,
   error: text,
 })
 export type CallSpan = ReadOnly<typeof callSpan>
 
-/** Of records of actions. */
+/** The extra members of a change or audit record that was caused by an action. */
 const actionMembers = {
-  /** As `GET /actions` lists it: `queue.purge`. */
+  /** The action as `GET /actions` lists it, such as `queue.purge`. */
   action: optional(text),
-  /** Why somebody did it, in his own words. */
+  /** The reason that the user gave for the action. */
   reason: optional(nullable(text)),
-  /** What takes it back, ready to be sent; null: nothing does. */
+  /** The action that undoes this one, ready to be sent, or null if there is none. */
   undo_call: optional(nullable(actionCall)),
-  /** Of the thing that the action was done to, as paths have it. */
+  /** The id of the resource that the action was applied to, as used in API paths. */
   target: optional(text),
-  /** The record of whoever has taken it back; absent: nobody has. */
+  /**
+   * The audit record of the action that undid this one. It is absent if the action has not been
+   * undone.
+   */
   taken_back: optional(record({ id: text, at: time, actor: text })),
 } as const
 
-/** What the fabric did, or somebody did to it. */
+/** An entry in the change history, for something that the fabric did or that a user did to it. */
 export const change = record({
   event_id: text,
   type: text,
   at: time,
-  /** One sentence. */
+  /** A one-sentence description of the change. */
   text,
   subjects: list(subject),
   cluster_id: nullable(text),
   node_id: nullable(text),
-  /** How many alike are this one: `30 nodes were restarted`. */
+  /** The number of similar changes that this entry combines, as in `30 nodes were restarted`. */
   count,
-  /** Null: the fabric itself. */
+  /** Who made the change, or null if the fabric made it by itself. */
   actor: nullable(text),
-  /** Takes it back. */
+  /** The CLI command that undoes the change. */
   undo: nullable(text),
-  /** The problem that began within five minutes after it. */
+  /** The problem, if any, that began within five minutes after the change. */
   problem_id: nullable(text),
   ...actionMembers,
 })
@@ -676,46 +736,50 @@ export type Change = ReadOnly<typeof change>
 export const AUDIT_OUTCOMES = ['done', 'refused'] as const
 export type AuditOutcome = (typeof AUDIT_OUTCOMES)[number]
 
-/** What somebody changed, or tried to. */
+/** An entry in the audit log, for a change that a user made or attempted. */
 export const auditRecord = record({
   id: text,
   at: time,
   actor: text,
-  /** Empty: the node itself. */
+  /**
+   * The address from which the request came, or an empty string if it came from the node itself.
+   */
   address: text,
-  /** The node that passed it on; null: it was made at `node_id`. */
+  /** The node that forwarded the request, or null if it was made directly at `node_id`. */
   through: nullable(text),
   outcome: oneOf(AUDIT_OUTCOMES),
-  /** One sentence. */
+  /** A one-sentence description of the change. */
   text,
   subjects: list(subject),
   cluster_id: nullable(text),
-  /** Where it was recorded. */
+  /** The node on which the change was recorded. */
   node_id: text,
-  /** Takes it back. */
+  /** The CLI command that undoes the change. */
   undo: nullable(text),
-  /** Id of the record of what it took back. */
+  /** The id of the audit record whose change this one undid. */
   reverts: optional(text),
   ...actionMembers,
 })
 export type AuditRecord = ReadOnly<typeof auditRecord>
 
-/** Series on one time axis. */
+/** Several metric series that share one time axis. */
 export const timeline = record({
   /** `fabric`, `cluster:ID`, `node:ID`, `queue:CLUSTER/NAME` or `system:NAME`. */
   scope: text,
-  /** Nothing is known before. */
+  /** The earliest time for which there is data. */
   known_since: time,
   step_seconds: amount,
   times: list(time),
-  /** As long as `times`; null is a gap. */
+  /**
+   * The series by metric name. Each has the same length as `times`, with null for a missing value.
+   */
   series: mapOf(list(nullable(amount))),
 })
 export type Timeline = ReadOnly<typeof timeline>
 
 /**
- * What `/metrics/timeline` can be asked for, besides the `metrics` of a node. The first four know
- * every scope but `queue`.
+ * The metrics that `/metrics/timeline` accepts, in addition to the `metrics` of a node. The first
+ * four are available for every scope except `queue`.
  */
 export const TIMELINE_METRICS = [
   'calls_per_second',
@@ -734,33 +798,35 @@ export type TimelineMetric = (typeof TIMELINE_METRICS)[number]
 // ── Who asks
 // ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Each may what those before it may. */
+/** The management roles. Each role has all the permissions of the roles before it. */
 export const MANAGEMENT_ROLES = ['reader', 'operator', 'admin'] as const
 export type ManagementRole = (typeof MANAGEMENT_ROLES)[number]
 
 export const whoami = record({
   actor: text,
-  /** Of the holder of `monitoring_token`: `operator`, with the permissions of an admin. */
+  /**
+   * The caller's role. The holder of `monitoring_token` is reported as `operator` but has the
+   * permissions of an admin.
+   */
   role: oneOf(MANAGEMENT_ROLES),
-  /** `read`, `read_changes`, `acknowledge`, `drain`, … */
+  /** The caller's permissions, such as `read`, `read_changes`, `acknowledge` and `drain`. */
   permissions: list(text),
   /**
-   * To be sent as `X-CSRF-Token` with whatever changes something; null where a cookie does not say
-   * who asks.
+   * The token to send as `X-CSRF-Token` with every request that changes something. It is null
+   * unless the caller is authenticated by a cookie.
    */
   csrf_token: nullable(text),
-  /** The node that is asked. */
+  /** The node that answered this request. */
   node: record({ node_id: text, name: text, cluster_id: text, version: text }),
   /**
-   * Of nodes that it is linked to: where their monitoring services listen, for when this one does
-   * not answer.
+   * The monitoring URLs of the nodes connected to this one, for use when this node does not answer.
    */
   pages: optional(list(record({ name: text, url: text }))),
-  /** Whether nodes can be changed at all here: `mgmt_enabled`. */
+  /** Whether this node accepts actions that change nodes, as set by `mgmt_enabled`. */
   changes_enabled: flag,
   /**
-   * The node has a token: whoever signs in with it may do more. Absent: from a node of another
-   * version.
+   * Whether the node has a token with which a user can sign in to get more permissions. Nodes of
+   * other versions omit this.
    */
   can_sign_in: optional(flag),
 })

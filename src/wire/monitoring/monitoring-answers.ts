@@ -1,12 +1,12 @@
 /**
- * Which body answers which monitoring path: the contract between a node's HTTP service and its
- * readers.
+ * Maps each monitoring path to the schema of its response body. This is the contract between a
+ * node's HTTP service and its clients.
  *
  *     // { status: 'ok', federation_health: {…}, timestamp }
  *     type Body = MonitoringAnswer<'/health'>
  *
- * The service documents its routes with these schemas, clients take their types from them, and the
- * recorded bodies of the Python implementation are tested against them.
+ * The service documents its routes with these schemas, and clients derive their types from them.
+ * Recorded responses of the Python implementation are tested against them.
  */
 import { type TSchema, Type } from 'typebox'
 import { FreeObject } from '../codec/schema.ts'
@@ -38,11 +38,11 @@ const ok = Type.Literal('ok')
 const answer = <P extends Record<string, TSchema>>(members: P) =>
   record({ status: ok, ...members, timestamp: time })
 
-/** Anything that went wrong, with the HTTP status beside it. */
+/** The body of an error response, which accompanies the HTTP status. */
 const monitoringError = record({
   status: Type.Literal('error'),
   message: text,
-  /** What would have been accepted in place of what was given. */
+  /** The values that would have been accepted instead of the one given. */
   valid: optional(list(text)),
 })
 export type MonitoringError = ReadOnly<typeof monitoringError>
@@ -103,7 +103,7 @@ export const monitoringAnswers = {
   '/metrics/federation': systemAnswer,
   '/metrics/transport': answer({
     transport_health_snapshots: mapOf(monitoring.transportHealthSnapshot),
-    /** The latest hundred, oldest first. */
+    /** The latest 100 results, oldest first. */
     correlation_results: list(monitoring.transportCorrelation),
   }),
   '/metrics/persistence': answer({ persistence_snapshots: parts.persistenceStatus }),
@@ -130,7 +130,7 @@ export const monitoringAnswers = {
     status: ok,
     graph_data: record({
       nodes: list(monitoring.topologyNode),
-      /** How many. */
+      /** The number of edges. */
       edges: count,
       edge_list: optional(list(monitoring.topologyEdge)),
       timestamp: time,
@@ -174,15 +174,15 @@ export const monitoringAnswers = {
   '/explain/topic': explanationAnswer,
   '/explain/queue': explanationAnswer,
   '/systems': answer({ systems: list(systemOverview) }),
-  /** The snapshot has the shape that the system gives it. */
+  /** Each system defines the shape of its own snapshot. */
   '/systems/{name}': answer({ system: systemOverview, snapshot: FreeObject }),
-  /** The facts that `mpreg doctor` judges, as the telemetry room declares them. */
+  /** The facts that `mpreg doctor` evaluates. The telemetry module declares their shape. */
   '/diagnosis': answer({ diagnosis: FreeObject }),
   '/log': answer({ log: logStatus }),
   '/log/lines': answer({ lines: list(logLine) }),
   '/timelines/{id}': answer({ id: text, events: list(monitoring.monitoringEvent) }),
 } as const
 
-/** A path whose answer is JSON in a declared shape. */
+/** A monitoring path whose response is JSON with a declared schema. */
 export type MonitoringPath = keyof typeof monitoringAnswers
 export type MonitoringAnswer<P extends MonitoringPath> = ReadOnly<(typeof monitoringAnswers)[P]>

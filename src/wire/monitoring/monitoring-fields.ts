@@ -1,7 +1,7 @@
-/** The words in which the monitoring records are declared. */
+/** Shorthand schema builders for declaring the monitoring records. */
 import { type Static, type TSchema, Type } from 'typebox'
 
-/** The value a schema describes, for reading only. */
+/** The deeply read-only type of the values that a schema describes. */
 export type ReadOnly<S extends TSchema> = Frozen<Static<S>>
 type Frozen<T> = { readonly [K in keyof T]: Frozen<T[K]> }
 

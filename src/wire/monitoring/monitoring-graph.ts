@@ -1,6 +1,6 @@
 /**
- * What a node reports over HTTP about the graph of clusters: measurements, paths it has given up,
- * and suggestions.
+ * What a node reports over HTTP about the graph of clusters: measurements, invalidated paths and
+ * suggested improvements.
  */
 import { Type } from 'typebox'
 import {
@@ -27,7 +27,7 @@ export const METRIC_KINDS = [
 ] as const
 export type MetricKind = (typeof METRIC_KINDS)[number]
 
-/** Why a measurement was not taken in. */
+/** The reasons for which a measurement can be rejected. */
 export const SAMPLE_REFUSALS = [
   'too_old',
   'too_uncertain',
@@ -61,12 +61,13 @@ export type SuggestionType = (typeof SUGGESTION_TYPES)[number]
 
 export const graphSuggestion = record({
   optimization_type: oneOf(SUGGESTION_TYPES),
-  /** 1 is the most urgent of three. */
+  /** The priority, from 1 (most urgent) to 3. */
   priority: count,
   description: text,
   affected_nodes: list(text),
   /**
-   * 0 to 1, as is the next: how much and at which price, of the kind of suggestion; not measured.
+   * The estimated benefit and cost, each from 0 to 1. They depend on the type of suggestion and are
+   * not measured.
    */
   estimated_improvement: amount,
   implementation_cost: amount,
@@ -81,35 +82,38 @@ const countsOf = <const K extends readonly string[]>(keys: K) =>
 const collectorStatus = record({
   collection_status: record({
     is_collecting: flag,
-    /** Null before the first round. */
+    /** The time of the last collection round, or null before the first. */
     last_collection: nullable(time),
-    /** Seconds. */
+    /** The time between collection rounds, in seconds. */
     collection_interval: amount,
-    /** Sources that are asked. */
+    /** The number of measurement sources that are polled. */
     active_collectors: count,
   }),
   metrics_statistics: record({
-    /** Those that were news. */
+    /** The number of collected measurements that were newer than the stored ones. */
     total_collected: count,
     update_successes: count,
-    /** Rounds of a source that failed. */
+    /** The number of times that polling a source failed. */
     collection_errors: count,
     success_rate: amount,
     error_rate: amount,
     stored_metrics: count,
     refused_by_reason: countsOf(SAMPLE_REFUSALS),
   }),
-  /** Stored ones young enough to be taken in. */
+  /** The number of stored measurements that are still recent enough to be accepted, by kind. */
   recent_metrics_by_type: countsOf(METRIC_KINDS),
 })
 export type CollectorStatus = ReadOnly<typeof collectorStatus>
 
 const cacheManagerStatus = record({
   invalidation_strategy: oneOf(INVALIDATION_STRATEGIES),
-  /** Changes that mattered. */
+  /** The number of changes that were significant enough to invalidate paths. */
   invalidations_triggered: count,
   invalidations_by_reason: countsOf(INVALIDATION_REASONS),
-  /** With its size: `edge_latency_change_0.60`. Null before the first. */
+  /**
+   * The reason for the last invalidation, with the size of the change, as in
+   * `edge_latency_change_0.60`. It is null before the first invalidation.
+   */
   last_reason: nullable(text),
   paths_dropped: count,
   thresholds: record({
@@ -125,12 +129,12 @@ export type CacheManagerStatus = ReadOnly<typeof cacheManagerStatus>
 const optimizerStatus = record({
   optimization_status: record({
     is_optimizing: flag,
-    /** Null before the first look. */
+    /** The time of the last analysis, or null before the first. */
     last_optimization: nullable(time),
-    /** Seconds. */
+    /** The time between analyses, in seconds. */
     optimization_interval: amount,
   }),
-  /** Suggestions made; none is carried out by the node itself. */
+  /** Counts of the suggestions made so far. The node never applies a suggestion itself. */
   optimization_history: record({
     total_optimizations: count,
     optimizations_by_type: countsOf(SUGGESTION_TYPES),
@@ -143,9 +147,9 @@ export type OptimizerStatus = ReadOnly<typeof optimizerStatus>
 const graphStatistics = record({
   total_nodes: count,
   healthy_nodes: count,
-  /** Undirected. */
+  /** The number of edges, counting both directions of a link as one. */
   total_edges: count,
-  /** Those of which at least one direction can be used. */
+  /** The number of edges that are usable in at least one direction. */
   usable_edges: count,
   node_types: record({ cluster: count, local_hub: count, regional_hub: count, global_hub: count }),
   average_connectivity: amount,
@@ -157,7 +161,7 @@ const graphStatistics = record({
     cache_hits: count,
     cache_misses: count,
   }),
-  /** Searches that found a path. */
+  /** The number of path searches that found a path. */
   path_computations: count,
 })
 export type GraphStatistics = ReadOnly<typeof graphStatistics>
@@ -166,7 +170,7 @@ export const graphMonitorStatus = record({
   monitoring_status: record({
     is_monitoring: flag,
     uptime_seconds: amount,
-    /** Null before the start. */
+    /** When monitoring started, or null if it has not started yet. */
     start_time: nullable(time),
   }),
   metrics_collector: collectorStatus,
@@ -176,39 +180,42 @@ export const graphMonitorStatus = record({
 })
 export type GraphMonitorStatus = ReadOnly<typeof graphMonitorStatus>
 
-/** A link between two clusters, from the first to the second. What was not measured is null. */
+/**
+ * A directed link from the `source` cluster to the `target` cluster. Values that have not been
+ * measured are null.
+ */
 const clusterLink = record({
   source: text,
   target: text,
-  /** Whether paths use it. */
+  /** Whether paths may use this link. */
   usable: flag,
-  /** One way. */
+  /** The one-way latency. */
   latency_ms: nullable(amount),
   jitter_ms: nullable(amount),
-  /** Part of the probes that got no answer. */
+  /** The fraction of probes that got no answer. */
   packet_loss: nullable(amount),
-  /** Part of the send buffer in use. */
+  /** The fraction of the send buffer that is in use. */
   utilization: nullable(amount),
-  /** Measurements taken in. */
+  /** The number of accepted measurements. */
   samples: count,
 })
 export type ClusterLink = ReadOnly<typeof clusterLink>
 
 const clusterNode = record({
   cluster_id: text,
-  /** Whether paths lead through it. */
+  /** Whether paths may pass through this cluster. */
   healthy: flag,
-  /** 0 to 1, as is the next. */
+  /** The health score and the utilization both range from 0 to 1. */
   health_score: amount,
   utilization: amount,
-  /** False where it may have links that this node does not know of. */
+  /** False if the cluster may have links that this node does not know about. */
   links_known: Type.Boolean(),
 })
 export type ClusterNode = ReadOnly<typeof clusterNode>
 
 /**
- * The clusters as a graph: those next door, and all that are heard of where link-state routing is
- * on.
+ * The graph of clusters. It contains the neighbouring clusters and, if link-state routing is on,
+ * all other known clusters.
  */
 export const clusterGraph = record({ clusters: list(clusterNode), links: list(clusterLink) })
 export type ClusterGraph = ReadOnly<typeof clusterGraph>

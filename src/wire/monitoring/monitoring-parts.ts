@@ -1,8 +1,8 @@
 /**
- * What a node reports over HTTP about its parts: discovery, DNS, persistence, configuration,
- * routing, and its own log.
+ * What a node reports over HTTP about its components: discovery, DNS, persistence, configuration,
+ * routing and its own log.
  *
- * Members marked optional are left out when they have no value.
+ * Optional members are omitted when they have no value.
  */
 import { Type } from 'typebox'
 import { FreeObject } from '../codec/schema.ts'
@@ -88,7 +88,7 @@ export const routeTrace = record({
   avoid_clusters: list(text),
   candidates: list(routeTraceCandidate),
   selected: nullable(routeTraceCandidate),
-  /** Only where link-state routing runs. */
+  /** Present only if link-state routing is on. */
   link_state_hint: optional(record(linkStateHint)),
   /** Neighbours whose routes to the cluster are held down or suppressed, and for how long. */
   dampened: optional(list(record({ advertiser: text, reason: text, remaining_seconds: amount }))),
@@ -96,7 +96,7 @@ export const routeTrace = record({
   refused_announcements: optional(
     list(record({ reason: text, detail: text, count, last_at: time })),
   ),
-  /** What is done with a message for that cluster. */
+  /** How the node would forward a message for that cluster. */
   forwarding_plan: optional(FreeObject),
 })
 export type RouteTraceBody = ReadOnly<typeof routeTrace>
@@ -120,7 +120,7 @@ export const routeStatistics = record({
 export type RouteStatisticsBody = ReadOnly<typeof routeStatistics>
 
 export const transportEndpoints = record({
-  /** 0 before the first assignment. */
+  /** The time of the last change, or 0 before the first assignment. */
   last_updated: time,
   assignments: list(Type.Unsafe<TransportEndpoint>(transportEndpoint.schema)),
 })
@@ -138,10 +138,10 @@ const entryCounts = record({
   cache_profiles: count,
   nodes: count,
 })
-/** How many entries of each kind. */
+/** The number of catalog entries of each kind. */
 export type EntryCounts = ReadOnly<typeof entryCounts>
 
-/** A part that this node does not have. */
+/** The status of a component that is not enabled on this node. */
 const absent = record({ enabled: Type.Literal(false) })
 
 const summaryExport = record({
@@ -180,7 +180,7 @@ const resolverStatistics = record({
   last_delta_id: nullable(text),
   last_delta_cluster: nullable(text),
   last_delta_at: nullable(time),
-  /** `<kind>_added` and `<kind>_removed`. */
+  /** The counts of the last delta, under the keys `<kind>_added` and `<kind>_removed`. */
   last_delta_counts: optional(mapOf(count)),
   last_seed_at: nullable(time),
   last_seed_counts: optional(entryCounts),
@@ -226,7 +226,7 @@ const namespacePolicy = record({
   default_allow: flag,
   rule_count: count,
   rules: list(Type.Unsafe<NamespaceRule>(namespaceRule.schema)),
-  /** The newest twenty. */
+  /** The 20 most recent audit entries. */
   audit_entries: list(Type.Unsafe<PolicyAuditEntry>(policyAuditEntry.schema)),
   audit_total: count,
   access_entries: list(Type.Unsafe<AccessAuditEntry>(accessAuditEntry.schema)),
@@ -280,15 +280,15 @@ const persistence = record({
   enabled: Type.Literal(true),
   mode: oneOf(['memory', 'sqlite', 'postgres'] as const),
   data_dir: text,
-  /** In sqlite mode. */
+  /** The path of the database file, in sqlite mode only. */
   sqlite_path: optional(text),
-  /** In postgres mode: host and database. */
+  /** The host and database name, in postgres mode only. */
   postgres: optional(text),
   registry_open: optional(flag),
   fabric: record({
-    /** Empty without a control plane. */
+    /** The number of catalog entries of each kind. It is empty if the node has no control plane. */
     catalog_entries: mapOf(count),
-    /** Empty without a key registry. */
+    /** The route key counts. The object is empty if the node has no key registry. */
     route_keys: record({ clusters: optional(count), active_keys: optional(count) }),
     snapshot_last_saved_at: nullable(time),
     snapshot_last_restored_at: nullable(time),

@@ -1,6 +1,6 @@
 /**
- * What a node offers operators over HTTP: its index of paths, whether it can take work, and its log
- * switches. The protocol of the Python implementation has only the index of these.
+ * The operator tools that a node offers over HTTP: its index of paths, its readiness to take work,
+ * and its log controls. Of these, the Python implementation has only the index.
  */
 import {
   amount,
@@ -16,7 +16,7 @@ import {
   time,
 } from './monitoring-fields.ts'
 
-/** A path that can be asked. Parameters appear as `{cluster_id}`. */
+/** An entry in the index of paths. Path parameters are written as in `{cluster_id}`. */
 export const monitoringEndpoint = record({
   path: text,
   method: oneOf(['GET', 'POST'] as const),
@@ -24,20 +24,23 @@ export const monitoringEndpoint = record({
 })
 export type MonitoringEndpoint = ReadOnly<typeof monitoringEndpoint>
 
-/** What a node must be able to do before a load balancer sends it work, each part by itself. */
+/** Whether a load balancer may send work to the node, with the result of each individual check. */
 export const readiness = record({
   ready: flag,
   checks: list(record({ name: text, ok: flag, detail: text })),
 })
 export type Readiness = ReadOnly<typeof readiness>
 
-/** A system of the node: whether it is on, how it does, and what it can explain. */
+/**
+ * An overview of one system of the node: whether it is enabled, its health, and what it can
+ * explain.
+ */
 export const systemOverview = record({
   name: text,
   enabled: flag,
-  /** Null: not measured. */
+  /** The system's health, or null if it is not measured. */
   health: nullable(record({ status: text, score: amount })),
-  /** Kinds of `/explain/KIND`. */
+  /** The kinds that the system can explain under `/explain/KIND`. */
   explains: list(record({ kind: text, subject: text, summary: text })),
 })
 export type SystemOverview = ReadOnly<typeof systemOverview>
@@ -45,23 +48,23 @@ export type SystemOverview = ReadOnly<typeof systemOverview>
 export const logStatus = record({
   level: text,
   debug_scopes: list(text),
-  /** What can be named in `debug_scopes`. */
+  /** The scopes that can be listed in `debug_scopes`. */
   known_scopes: list(text),
-  /** About scopes that match nothing. */
+  /** Warnings about configured scopes that match nothing. */
   warnings: list(text),
   /**
-   * When a change that was made for a time ends; null: there is none. Absent: the node makes no
-   * such changes.
+   * When the current temporary change ends, or null if there is none. It is absent if the node does
+   * not support temporary changes.
    */
   until: optional(nullable(time)),
 })
 export type LogStatus = ReadOnly<typeof logStatus>
 
-/** What is left out stays as it is. */
+/** A change to the log settings. Omitted members stay as they are. */
 export const logChange = record({
   level: optional(text),
   debug_scopes: optional(list(text)),
-  /** How long, at most a day. Absent: until the node restarts. */
+  /** How long the change lasts, at most one day. If absent, it lasts until the node restarts. */
   seconds: optional(count),
 })
 export type LogChange = ReadOnly<typeof logChange>
@@ -82,18 +85,18 @@ export const logLine = record({
   level: oneOf(LOG_LEVELS),
   scope: text,
   message: text,
-  /** The stack of what caused it, and of the causes of that. */
+  /** The stack trace of the error behind this line, followed by those of its causes. */
   error: optional(text),
 })
 export type LogLine = ReadOnly<typeof logLine>
 
-/** The log of a node, for its page. */
+/** The log of a node, as shown on its dashboard page. */
 export const nodeLog = record({
   level: text,
   debug_scopes: list(text),
-  /** When a change that was made for a time ends; null: there is none. */
+  /** When the current temporary change ends, or null if there is none. */
   until: nullable(time),
-  /** The latest, oldest first. */
+  /** The most recent lines, oldest first. */
   lines: list(logLine),
 })
 export type NodeLog = ReadOnly<typeof nodeLog>

@@ -1,13 +1,13 @@
 /**
- * What a node reports over HTTP about its health, load, alerts and topology: the records that
- * monitoring answers are made of.
+ * The records that make up monitoring responses: what a node reports over HTTP about its health,
+ * load, alerts and topology.
  *
- * One declaration gives the type every room uses and the schema the OpenAPI document shows. Times
- * are Unix seconds. A member that may be null has no source in some nodes; null then stands where
- * the protocol wants the member, and nothing is made up. Further members may follow those declared
- * here; readers skip what they do not know. monitoring-parts.ts has the records of discovery,
- * routing, persistence and configuration; monitoring-answers.ts says which record answers which
- * path.
+ * Each declaration provides both the type that all modules use and the schema in the OpenAPI
+ * document. Times are in Unix seconds. A nullable member is one that the protocol requires but for
+ * which some nodes have no data. Those nodes report null instead of inventing a value. A response
+ * may have more members than are declared here, and readers ignore those that they do not know.
+ * monitoring-parts.ts has the records for discovery, routing, persistence and configuration, and
+ * monitoring-answers.ts maps each path to its record.
  */
 import { Type } from 'typebox'
 import {
@@ -42,11 +42,11 @@ export const federationMode = oneOf(FEDERATION_MODES)
 export const clusterHealth = record({
   cluster_id: text,
   status: healthStatus,
-  /** 0 to 1. */
+  /** The health score, from 0 to 1. */
   health_score: amount,
   node_count: count,
   active_connections: count,
-  /** 0 before the first. */
+  /** The time of the last heartbeat, or 0 before the first. */
   last_heartbeat: time,
 })
 export type ClusterHealth = ReadOnly<typeof clusterHealth>
@@ -124,7 +124,10 @@ export const correlationMetrics = record({
 })
 export type CorrelationMetrics = ReadOnly<typeof correlationMetrics>
 
-/** The four counts sum to six: the five systems and the transport. */
+/**
+ * The overall health of the node. The four counts add up to six, for the five systems and the
+ * transport.
+ */
 export const overallHealth = record({
   health_score: amount,
   status: healthStatus,
@@ -152,7 +155,7 @@ export const transportHealthSnapshot = record({
 })
 export type TransportHealthSnapshot = ReadOnly<typeof transportHealthSnapshot>
 
-/** A request over one connection and how it ended. */
+/** One request over a connection, and its outcome. */
 export const transportCorrelation = record({
   correlation_id: text,
   latency_ms: amount,
@@ -171,7 +174,7 @@ export const unifiedMetrics = record({
   queue: nullable(systemMetrics),
   cache: nullable(systemMetrics),
   federation: nullable(systemMetrics),
-  /** By endpoint. */
+  /** The transport health snapshots, keyed by endpoint. */
   transport_health_snapshots: mapOf(transportHealthSnapshot),
   correlation_metrics: correlationMetrics,
   overall_health: overallHealth,
@@ -211,9 +214,9 @@ export type FederationMetrics = ReadOnly<typeof federationMetrics>
 export const connectionMetrics = record({
   total_connections: count,
   active_connections: count,
-  /** Percent. */
+  /** The success rate, as a percentage. */
   connection_success_rate: amount,
-  /** Null while no round trip has been measured. */
+  /** The mean round-trip time, or null until one has been measured. */
   average_connection_latency_ms: nullable(amount),
   connections_by_cluster: mapOf(count),
 })
@@ -262,7 +265,7 @@ export const performanceSummary = record({
   requests_per_second: amount,
   average_latency_ms: amount,
   p95_latency_ms: amount,
-  /** Null while nothing has been measured. */
+  /** The 99th percentile latency, or null until something has been measured. */
   p99_latency_ms: nullable(amount),
   error_rate_percent: amount,
   cross_cluster_hops_average: amount,
@@ -282,11 +285,11 @@ export const performanceTrends = record({
 export type PerformanceTrends = ReadOnly<typeof performanceTrends>
 
 export const clusterPerformance = record({
-  /** Percent of one core. */
+  /** CPU use as a percentage of one core. */
   cpu_usage: nullable(amount),
-  /** Percent of the limit. */
+  /** Memory use as a percentage of the limit. */
   memory_usage: nullable(amount),
-  /** Mean round trip, ms. */
+  /** The mean round-trip time, in ms. */
   network_latency: nullable(amount),
   federation_health: oneOf(['healthy', 'degraded'] as const),
   success_rate_percent: amount,
@@ -294,7 +297,7 @@ export const clusterPerformance = record({
 })
 export type ClusterPerformance = ReadOnly<typeof clusterPerformance>
 
-/** Rising. */
+/** The alert severities, from lowest to highest. */
 export const ALERT_SEVERITIES = ['info', 'warning', 'error', 'critical', 'emergency'] as const
 export type AlertSeverity = (typeof ALERT_SEVERITIES)[number]
 
@@ -309,20 +312,23 @@ export const alert = record({
   cluster_id: text,
   node_id: nullable(text),
   timestamp: time,
-  /** The problem that it is part of; null: none. Absent: not known. */
+  /**
+   * The problem that this alert belongs to. It is null if there is none, and absent if that is
+   * unknown.
+   */
   problem_id: optional(nullable(text)),
   message: text,
   resolved: flag,
   state: optional(oneOf(ALERT_STATES)),
   acknowledged_at: optional(nullable(time)),
   acknowledged_by: optional(nullable(text)),
-  /** In their words. Absent: they gave none. */
+  /** The note left by the user who acknowledged the alert, if any. */
   acknowledged_note: optional(text),
   resolved_at: optional(nullable(time)),
 })
 export type Alert = ReadOnly<typeof alert>
 
-/** What holds a node back: facts by resource, and everything that fires. */
+/** What limits a node's performance: findings for each resource, and all firing alerts. */
 export const bottlenecks = record({
   cpu_bottlenecks: list(mapOf(anything)),
   memory_bottlenecks: list(mapOf(anything)),
@@ -331,7 +337,10 @@ export const bottlenecks = record({
 })
 export type Bottlenecks = ReadOnly<typeof bottlenecks>
 
-/** The four are always there; `emergency` only when there is one. */
+/**
+ * The number of alerts by severity. `emergency` is present only if there is such an alert, and the
+ * other four always are.
+ */
 export const severityBreakdown = record({
   critical: count,
   error: count,
@@ -342,8 +351,8 @@ export const severityBreakdown = record({
 export type SeverityBreakdown = ReadOnly<typeof severityBreakdown>
 
 /**
- * Metrics with a history. The first three and `active_correlations` come from the unified monitor,
- * the others from the performance service.
+ * The metrics that have a history. The first three and `active_correlations` come from the unified
+ * monitor, and the others from the performance service.
  */
 export const TIMESERIES_METRICS = [
   'health_score',
@@ -355,7 +364,7 @@ export const TIMESERIES_METRICS = [
 ] as const
 export type TimeseriesMetric = (typeof TIMESERIES_METRICS)[number]
 
-/** When, and how much. */
+/** One data point, as a time and a value. */
 export const timeseriesPoint = Type.Tuple([time, amount])
 export type TimeseriesPoint = ReadOnly<typeof timeseriesPoint>
 
@@ -368,8 +377,8 @@ export const topologyNode = record({
   host: text,
   port: count,
   /**
-   * Of the requests over the link to it; null: there is no link, and the status is failure
-   * detection's word.
+   * The health score of the requests over the link to this node. It is null if there is no link, in
+   * which case `status` comes from failure detection.
    */
   health_score: nullable(amount),
   status: healthStatus,
@@ -385,7 +394,10 @@ export const topologyEdge = record({
 })
 export type TopologyEdge = ReadOnly<typeof topologyEdge>
 
-/** The score is the mean of those of its nodes that have one; null where none has. */
+/**
+ * A cluster in the topology. Its health score is the mean over those of its nodes that have a
+ * score, or null if none has.
+ */
 const topologyCluster = record({
   cluster_id: text,
   node_count: count,
@@ -399,8 +411,8 @@ export const topology = record({
     total_nodes: count,
     total_edges: count,
     /**
-     * Hops. This and the next are null for graphs too large to measure, and where not all links are
-     * known.
+     * The diameter of the graph, in hops. It and `clustering_coefficient` are null if the graph is
+     * too large to measure or not all links are known.
      */
     graph_diameter: nullable(count),
     clustering_coefficient: nullable(amount),
@@ -409,7 +421,7 @@ export const topology = record({
   edges: list(topologyEdge),
   clusters: mapOf(topologyCluster),
   snapshot_timestamp: time,
-  /** The clusters next door, and all that are heard of where link-state routing is on. */
+  /** The neighbouring clusters and, if link-state routing is on, all other known clusters. */
   federation: optional(clusterGraph),
 })
 export type Topology = ReadOnly<typeof topology>
@@ -417,11 +429,15 @@ export type Topology = ReadOnly<typeof topology>
 export const routingPaths = record({
   total_paths: count,
   /**
-   * Hops; 0 with one node at most, null while no two nodes are joined or not all links are known.
+   * The mean path length in hops. It is 0 if there is at most one node, and null if no two nodes
+   * are connected or not all links are known.
    */
   average_path_length: nullable(amount),
   path_efficiency: nullable(amount),
-  /** Links that could be lost without splitting anything; null where not all links are known. */
+  /**
+   * The number of links that could be lost without splitting the graph, or null if not all links
+   * are known.
+   */
   redundant_paths: nullable(count),
 })
 export type RoutingPaths = ReadOnly<typeof routingPaths>
@@ -429,12 +445,15 @@ export type RoutingPaths = ReadOnly<typeof routingPaths>
 export const topologyAnalysis = record({
   cluster_connectivity: list(topologyNode),
   network_health: healthStatus,
-  /** 0 to 100; null where what it is computed from is. */
+  /** A score from 0 to 100, or null if the values that it is computed from are null. */
   topology_score: nullable(amount),
   recommendations: list(text),
   /** Nodes whose loss would split the graph. */
   articulation_points: optional(list(text)),
-  /** Of the graph of clusters, the most urgent first. The node carries none of them out. */
+  /**
+   * Suggested improvements to the graph of clusters, most urgent first. The node does not apply any
+   * of them.
+   */
   suggestions: optional(list(graphSuggestion)),
   graph_monitor: optional(graphMonitorStatus),
 })

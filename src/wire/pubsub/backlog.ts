@@ -1,11 +1,14 @@
 /**
- * `fabric-backlog`: a node asks another one for messages that a new subscription has missed, and
- * gets them. It is sent only to nodes that announced `backlog/1`.
+ * With the `fabric-backlog` frame, a node asks another node for the messages that a new
+ * subscription has missed, and receives them. It is sent only to nodes that have announced
+ * `backlog/1`.
  *
- *     {"role":"fabric-backlog","payload":{"id":"01J…","patterns":[{"pattern":"news.#","exact":false}],"seconds":60}}
- *     {"role":"fabric-backlog","payload":{"id":"01J…","messages":["{\"topic\":\"news.today\",…}"]}}
+ *     {"role":"fabric-backlog","payload":{"id":"01J…",
+ *       "patterns":[{"pattern":"news.#","exact":false}],"seconds":60}}
+ *     {"role":"fabric-backlog","payload":{"id":"01J…",
+ *       "messages":["{\"topic\":\"news.today\",…}"]}}
  *
- * Messages travel as texts, so that their numbers stay as they are.
+ * Messages are sent as JSON strings, so that the numbers in them keep their exact form.
  */
 import { Type } from 'typebox'
 import { encodeJson } from '../codec/json.ts'
@@ -30,7 +33,7 @@ export function backlogFrame(payload: BacklogRequest | BacklogAnswer): OutboundF
   return new OutboundFrame<object>({ role: 'fabric-backlog', payload }, encodeJson)
 }
 
-/** @throws FrameError */
+/** @throws {FrameError} If the payload is invalid. */
 export function readBacklogFrame(payload: unknown): BacklogRequest | BacklogAnswer {
   const isAnswer = typeof payload === 'object' && payload !== null && 'messages' in payload
   return isAnswer ? backlogAnswer.parse(payload) : backlogRequest.parse(payload)

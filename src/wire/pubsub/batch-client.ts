@@ -1,32 +1,36 @@
 /**
- * Batches: the messages of one turn in one frame, between clients and nodes of this implementation.
- * This file has what both sides need.
+ * A batch carries the messages of one event loop turn in a single frame, between the clients and
+ * nodes of this implementation. This file has the code that both sides need.
  *
- *     {"role":"pubsub-publish-batch","rows":[["id1",17,1790000002.5,"a.b","me"],["id2",18]],"u":"1"}
+ *     {"role":"pubsub-publish-batch",
+ *       "rows":[["id1",17,1790000002.5,"a.b","me"],["id2",18]],"u":"1"}
  *     {"role":"pubsub-notification-batch","subscription_id":"s","rows":[…]}
  *
- * A row is `[message_id, payload, timestamp, topic, publisher, headers]`, and may end after the
- * payload. A missing timestamp, topic or publisher is that of the row before; missing headers are
- * empty.
+ * A row is `[message_id, payload, timestamp, topic, publisher, headers]`, and may end at any point
+ * after the payload. An omitted timestamp, topic or publisher is the same as in the previous row.
+ * Omitted headers are empty.
  *
- * A client offers batches with `"batches":true` in a publish or subscribe frame, which other nodes
- * skip. A subscriber may get batches from then on. A publisher may send them once an
- * acknowledgement on its connection has `"batches":true` too.
+ * A client offers batching with `"batches":true` in a publish or subscribe frame, and nodes without
+ * batching ignore the offer. A subscriber may receive batches from then on. A publisher may send
+ * batches once it has received an acknowledgement with `"batches":true` on that connection.
  */
 import { floatText, quoted } from '../codec/json.ts'
 import { type MessageParts, NO_HEADERS_TEXT } from './pubsub-client.ts'
 
-/** A node handles a batch in one go, so this bounds how long other connections wait. */
+/**
+ * The maximum number of messages in a batch. A node handles a batch without yielding, so this
+ * bounds how long other connections have to wait.
+ */
 export const BATCH_MESSAGES_MAX = 64
-/** Of the rows of a batch. A larger message travels alone. */
+/** The maximum total length of the rows in a batch. A larger message is sent on its own. */
 export const BATCH_CHARACTERS_MAX = 32 * 1024
 /**
- * Of the frame of a batch: a character can take six bytes, as an escape. A node with a lower limit
- * for messages agrees to no batches.
+ * The maximum size of a batch frame. It allows for an escaped character taking six bytes. A node
+ * whose message size limit is lower than this does not agree to batching.
  */
 export const BATCH_LIMIT_BYTES = 8 * BATCH_CHARACTERS_MAX
 
-/** A parsed row. Those of a client are checked before they have this type. */
+/** A parsed row. Rows from a client are validated before they are given this type. */
 export type Row = readonly [
   messageId: string,
   payload: unknown,
@@ -36,17 +40,17 @@ export type Row = readonly [
   headers?: Readonly<Record<string, unknown>>,
 ]
 
-/** A message of a batch that the node did not publish: the index of its row, and why. */
+/** A message in a batch that the node did not publish, given as its row index and the reason. */
 export type RefusedRow = readonly [index: number, reason: string]
 
-/** A publish or subscribe frame, or an acknowledgement, with the offer of batches. */
+/** Adds `"batches":true` to a publish, subscribe or acknowledgement frame. */
 export function offeringBatches(frame: string): string {
   return `${frame.slice(0, -1)},"batches":true}`
 }
 
 const PUBLISH_BATCH_HEAD = '{"role":"pubsub-publish-batch","rows":'
 
-/** Whether a text begins as {@link encodePublishBatch} prints it. */
+/** Returns whether the text starts like a frame from {@link encodePublishBatch}. */
 export function isPublishBatch(text: string): boolean {
   return text.startsWith(PUBLISH_BATCH_HEAD)
 }
@@ -55,7 +59,7 @@ export function encodePublishBatch(u: string, messages: readonly MessageParts[])
   return `${PUBLISH_BATCH_HEAD}${encodeRows(messages)},"u":"${u}"}`
 }
 
-/** @param messages at least one */
+/** @param messages The messages to encode. There must be at least one. */
 export function encodeRows(messages: readonly MessageParts[]): string {
   let rows = ''
   let previous: MessageParts | undefined
@@ -67,7 +71,10 @@ export function encodeRows(messages: readonly MessageParts[]): string {
   return `[${rows}]]`
 }
 
-/** The members after the payload, up to the last one that the row before does not imply. */
+/**
+ * Returns the members of a row that follow the payload, up to the last one that cannot be inherited
+ * from the previous row.
+ */
 function rowEnd(message: MessageParts, previous: MessageParts | undefined): string {
   const { headersText, publisher, timestamp, topic } = message
   const hasHeaders = headersText !== NO_HEADERS_TEXT

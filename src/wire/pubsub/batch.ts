@@ -1,4 +1,4 @@
-/** The node's half of batches, which batch-client.ts describes. */
+/** The node's side of batching. See batch-client.ts for the format. */
 import { copiedText } from '../../base/index.ts'
 import { wholeCharacters } from '../codec/carried-text.ts'
 import { encodeJson, quoted } from '../codec/json.ts'
@@ -17,21 +17,24 @@ import { RowMessage, RowReader } from './row-reader.ts'
 
 export interface PublishBatch {
   readonly u: string
-  /** For each row its message, or why its payload or headers can not be passed on. */
+  /**
+   * For each row, its message, or the error that explains why its payload or headers cannot be
+   * forwarded.
+   */
   readonly messages: readonly (RowMessage | FrameError)[]
 }
 
-/** The answer repeats the id. */
+/** The length of the request id is limited because the acknowledgement repeats it. */
 const ID_CHARACTERS_MAX = 1024
 
-/** @throws FrameError when the frame or one of its rows has the wrong form */
+/** @throws {FrameError} If the frame or one of its rows is malformed. */
 export function decodePublishBatch({ rows, u }: Frame, given: string): PublishBatch {
   if (typeof u !== 'string' || u.length > ID_CHARACTERS_MAX)
     throw new FrameError('u', `must be a string of at most ${ID_CHARACTERS_MAX} characters`)
   if (!Array.isArray(rows) || rows.length > BATCH_MESSAGES_MAX)
     throw new FrameError('rows', `must be an array of at most ${BATCH_MESSAGES_MAX} rows`)
-  // Each message gets a copy of the topic and the publisher, so a batch can grow to 64 times its
-  // size.
+  // The size is limited because each message gets its own copy of the topic and the publisher, so a
+  // batch can expand to 64 times its size.
   if (given.length > BATCH_LIMIT_BYTES)
     throw new FrameError('', `a batch must have at most ${BATCH_LIMIT_BYTES} characters in all`)
   const text = wholeCharacters(given)
@@ -39,7 +42,10 @@ export function decodePublishBatch({ rows, u }: Frame, given: string): PublishBa
   return { u, messages: rows.map((row, index) => reader.read(row, index)) }
 }
 
-/** The node has published all messages of the batch, except those in `refused`. */
+/**
+ * Encodes the acknowledgement that the node has published all messages of a batch except those in
+ * `refused`.
+ */
 export function encodeBatchAck(u: string, refused: readonly RefusedRow[]): string {
   const ack = encodeAck(u, true, null)
   return refused.length === 0 ? ack : `${ack.slice(0, -1)},"refused":${encodeJson(refused)}}`

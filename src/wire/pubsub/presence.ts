@@ -1,7 +1,8 @@
 /**
- * Presence as nodes read and write it: the frames of clients (presence-client.ts), and the messages
- * between nodes. These travel as `data` messages, which nodes without presence pass on. Only a node
- * whose subscription has {@link PRESENCE_TAG} in the catalog is ever asked.
+ * The node's side of presence: it reads the frames from clients (see presence-client.ts) and
+ * defines the messages between nodes. Those are sent as `data` messages, which nodes without
+ * presence still forward. A node is queried only if its subscription has {@link PRESENCE_TAG} in
+ * the catalog.
  */
 import { Type } from 'typebox'
 import { copiedText, type PresenceReport } from '../../base/index.ts'
@@ -17,7 +18,7 @@ import { decodeSubscribe, type Subscription } from './pubsub.ts'
 export const PRESENCE_TOPIC = 'mpreg.presence'
 export const PRESENCE_TAG = 'mpreg.presence'
 
-/** Every watcher gets the data of every member. */
+/** A member's data is kept small because every watcher receives the data of every member. */
 const DATA_BYTES_MAX = 1024
 const DATA_DEPTH_MAX = 16
 
@@ -29,8 +30,8 @@ const watchFrame = frameSchema(
 )
 
 /**
- * @param identity the name of the client's token.
- * @throws FrameError
+ * @param identity The name of the client's token.
+ * @throws {FrameError} If the frame is invalid.
  */
 export function decodePresenceJoin(
   parsed: object,
@@ -43,14 +44,15 @@ export function decodePresenceJoin(
   return { u, subscription: { ...subscription, member: { key, identity, data } } }
 }
 
-/** @throws FrameError */
+/** @throws {FrameError} If the frame is invalid. */
 export function decodePresenceWatch(parsed: unknown): ReturnType<typeof watchFrame.parse> {
   return watchFrame.parse(parsed)
 }
 
 /**
- * The JSON text of a member's data, fit for every watcher.
- * @throws FrameError
+ * Validates a member's data and returns it as JSON text that every watcher can parse.
+ * @throws {FrameError} If the data is too large, is nested too deeply, or has a number that is out
+ *   of range.
  */
 export function checkedMemberData(text: string): string {
   const bytes = new TextEncoder().encode(text).length
@@ -65,7 +67,10 @@ export function checkedMemberData(text: string): string {
   return copiedText(wholeCharacters(text))
 }
 
-/** JSON inside a text. It becomes part of notifications as it is, so it must parse. */
+/**
+ * A string field that contains JSON. It is inserted into notifications verbatim, so it must be
+ * valid JSON.
+ */
 const memberData: t.Field<string> = {
   ...t.id,
   read(value, reading, at) {
@@ -79,14 +84,15 @@ const memberRecord = t.record({ id: t.id, identity: t.textOrNull, data: memberDa
 export type MemberRecord = t.RecordOf<typeof memberRecord>
 
 /**
- * A state of one topic's members at one node. Versions rise within a `run`, which is the life of
- * the node's process.
+ * Identifies the state of one topic's members on one node. Versions increase within a `run`, which
+ * is one lifetime of the node's process.
  */
 const topicVersion = { topic: t.id, run: t.text(''), version: t.natural() }
 
 const presenceRecords = {
   /**
-   * Asks for the lists that differ from these versions, and for the changes of the next seconds.
+   * Requests the member lists that differ from these versions, and the changes during the next few
+   * seconds.
    */
   ask: t.record({ kind: t.literal('ask'), topics: t.list(t.record(topicVersion)) }),
   list: t.record({ kind: t.literal('list'), ...topicVersion, members: t.list(memberRecord) }),
@@ -98,7 +104,7 @@ const presenceRecords = {
     joined: t.list(memberRecord),
     left: t.texts,
   }),
-  /** Ends the answer to `ask`: it shows that the node is there when no list differs. */
+  /** Ends the reply to an `ask`. It shows that the node is alive even when no list differs. */
   answered: t.record({ kind: t.literal('answered') }),
 }
 export const presencePayloads = payloadCodec(presenceRecords)

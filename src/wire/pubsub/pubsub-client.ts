@@ -1,6 +1,6 @@
 /**
- * The client's half of publish/subscribe: frames as text. Knows no validator, so that it also runs
- * in a browser.
+ * The client's side of publish/subscribe, which encodes frames as text. It uses no validators, so
+ * that it also runs in a browser.
  */
 import {
   encodeJson,
@@ -14,7 +14,7 @@ import {
 export interface MessageInit {
   readonly topic: string
   readonly payload: unknown
-  /** Unix seconds. */
+  /** The time of publication, in Unix seconds. */
   readonly timestamp: number
   readonly messageId: string
   readonly publisher: string
@@ -22,8 +22,8 @@ export interface MessageInit {
 }
 
 /**
- * The message object with all eight fields.
- * @throws EncodingError
+ * Encodes a message object with all eight fields.
+ * @throws {EncodingError} If the payload or the headers cannot be represented in JSON.
  */
 export function encodeMessage(init: MessageInit): string {
   const { headers = {}, messageId, payload = null, publisher, timestamp, topic } = init
@@ -42,7 +42,7 @@ export function encodeMessage(init: MessageInit): string {
 /** A message whose id, payload and headers are encoded already. */
 export interface MessageParts {
   readonly topic: string
-  /** Unix seconds. */
+  /** The time of publication, in Unix seconds. */
   readonly timestamp: number
   readonly publisher: string
   readonly idText: string
@@ -52,15 +52,15 @@ export interface MessageParts {
 
 export const NO_HEADERS_TEXT = '{}'
 
-/** The same text as that of {@link encodeMessage}, joined from pieces. */
+/** Produces the same text as {@link encodeMessage} from already encoded parts. */
 function messageText(parts: MessageParts): string {
   const { headersText, idText, payloadText, publisher, timestamp, topic } = parts
   return `${beforePayload(topic)}${payloadText}${beforeId(timestamp)}${idText}${afterId(publisher, headersText)}`
 }
 
 /**
- * This and the next two are the pieces of a message around its payload and its id. Messages in a
- * row often share them.
+ * This function and the next two build the pieces of a message's text around its payload and id.
+ * Consecutive messages can often share these pieces.
  */
 export function beforePayload(topic: string): string {
   return `{"topic":${quoted(topic)},"payload":`
@@ -87,14 +87,20 @@ export interface SubscribeInit {
   readonly backlogSeconds: number
 }
 
-/** Ten years. JSON has no number for "all there is", and nodes of all implementations keep less. */
+/**
+ * The longest backlog that a client requests, which is ten years. JSON cannot represent Infinity,
+ * and nodes of all implementations keep less than this.
+ */
 const BACKLOG_SECONDS_MAX = 315_360_000
 
 export function backlogSeconds(given: number): number {
   return Math.min(BACKLOG_SECONDS_MAX, given)
 }
 
-/** `exact_match` is set for a pattern without wildcards, which then compares as plain text. */
+/**
+ * Encodes a subscribe frame. A pattern without wildcards gets `exact_match`, so that it is compared
+ * as a plain string.
+ */
 export function encodeSubscribe(u: string, init: SubscribeInit): string {
   const patterns = init.patterns.map((pattern) => ({ pattern, exact_match: !/[*#]/.test(pattern) }))
   return `{"role":"pubsub-subscribe","subscription":{"subscription_id":${encodeJson(init.subscriptionId)},"patterns":${encodeJson(patterns)},"subscriber":${encodeJson(init.subscriber)},"created_at":${floatText(init.createdAt)},"get_backlog":${init.getBacklog},"backlog_seconds":${Math.round(backlogSeconds(init.backlogSeconds))}},"u":"${u}"}`

@@ -1,9 +1,9 @@
 /**
- * Publish/subscribe frames.
+ * The publish/subscribe frames.
  *
- * A published message is parsed once to know its topic, and rendered once; its payload and headers
- * stay the text they arrived in. The frame for each subscriber is that rendering between a fixed
- * head and the subscriber's tail.
+ * A published message is parsed once to find its topic, and serialised once. Its payload and
+ * headers keep the text in which they arrived. The frame for each subscriber is that serialised
+ * message between a fixed prefix and a per-subscriber suffix.
  */
 import { Type } from 'typebox'
 import { copiedText, type TraceContext } from '../../base/index.ts'
@@ -16,17 +16,17 @@ import { traceContextOf } from '../trace-context.ts'
 /** The parts of a message that a node needs, and its wire form. */
 export interface Message {
   readonly topic: string
-  /** Publisher's clock, Unix seconds. */
+  /** The time of publication by the publisher's clock, in Unix seconds. */
   readonly timestamp: number
   readonly messageId: string
   readonly publisher: string
-  /** The complete message object with all eight fields. */
+  /** The JSON text of the complete message object, with all eight fields. */
   readonly text: string
   /** The publisher's trace context, if the headers have one. */
   readonly trace?: TraceContext | undefined
 }
 
-/** A pattern of topic words; `exact` compares the whole topic as plain text. */
+/** A topic pattern. If `exact` is true, the whole topic is compared as a plain string. */
 export interface TopicPattern {
   readonly pattern: string
   readonly exact: boolean
@@ -40,8 +40,8 @@ export interface Subscription {
   readonly getBacklog: boolean
   readonly backlogSeconds: number
   /**
-   * With presence: a secret of the subscriber, the name of its token, and the JSON text that it
-   * says about itself.
+   * Set for a subscription with presence. It holds the subscriber's secret key, the name of its
+   * token, and the JSON data with which it describes itself.
    */
   readonly member?:
     | { readonly key: string; readonly identity: string | null; readonly data: string }
@@ -86,7 +86,7 @@ const unsubscribeFrame = frameSchema(
     u: CorrelationId,
   }),
 )
-/** @throws FrameError */
+/** @throws {FrameError} If the frame is invalid. */
 export function decodePublish(parsed: unknown, text: string): { u: string; message: Message } {
   const frame = publishFrame.parse(parsed)
   const message = renderMessage(frame.message, text, memberStarts(text, 0).get('message') ?? 0)
@@ -117,9 +117,9 @@ const CANONICAL_ORDER =
   'topic,payload,timestamp,message_id,publisher,headers,routing_path,current_hop'
 
 /**
- * @param at where the message object starts in `text`; `fields` is the same object, parsed and
- *   validated
- * @throws FrameError when payload or headers can not be passed on
+ * @param fields The message object, already parsed and validated.
+ * @param at The index in `text` at which the same object starts.
+ * @throws {FrameError} If the payload or the headers cannot be forwarded.
  */
 export function renderMessage(fields: MessageFrame, text: string, at: number): Message {
   let payload = 'null'
@@ -152,8 +152,8 @@ export function renderMessage(fields: MessageFrame, text: string, at: number): M
 }
 
 /**
- * Longest text of a frame besides its message, characters: it stays in memory with a message that
- * is kept.
+ * The maximum number of extra frame characters that a retained message may keep in memory. If the
+ * rest of the frame is longer, the message is copied out of it.
  */
 const BESIDES_MESSAGE_MAX = 2048
 
@@ -162,7 +162,7 @@ function withoutFrame(text: string, at: number, end: number): string {
   return text.length - message.length > BESIDES_MESSAGE_MAX ? copiedText(message) : message
 }
 
-/** @throws FrameError */
+/** @throws {FrameError} If the frame is invalid. */
 export function decodeSubscribe(parsed: unknown): { u: string; subscription: Subscription } {
   const frame = subscribeFrame.parse(parsed)
   const { subscription } = frame
@@ -182,7 +182,7 @@ export function decodeSubscribe(parsed: unknown): { u: string; subscription: Sub
   }
 }
 
-/** @throws FrameError */
+/** @throws {FrameError} If the frame is invalid. */
 export function decodeUnsubscribe(parsed: unknown): { u: string; subscriptionId: string } {
   const frame = unsubscribeFrame.parse(parsed)
   return { u: frame.u, subscriptionId: frame.subscription_id }
@@ -197,8 +197,7 @@ export function encodeAck(operationId: string, success: boolean, error: string |
 export type NotificationOrigin = 'live' | 'backlog'
 
 /**
- * The parts of a notification after the message: everything of one subscription that can be
- * prepared once.
+ * Precomputes the per-subscription part of a notification, which follows the message in the frame.
  */
 export function notificationTail(subscriptionId: string): { readonly id: string } {
   return { id: encodeJson(subscriptionId) }
@@ -215,7 +214,7 @@ export function encodeNotification(
   return `${NOTIFICATION_HEAD}${message.text},"subscription_id":${tail.id},"u":"${prefix}${jsonInner(message.messageId)}_${tail.id.slice(1)}}`
 }
 
-/** The content of a JSON string literal. */
+/** Encodes a string as JSON without the surrounding quotes. */
 function jsonInner(value: string): string {
   return encodeJson(value).slice(1, -1)
 }

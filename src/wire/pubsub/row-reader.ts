@@ -1,6 +1,6 @@
 /**
- * Turns the rows of a batch (batch-client.ts) into complete messages. Payloads and headers stay the
- * text they arrived in.
+ * Converts the rows of a batch (see batch-client.ts) into complete messages. Payloads and headers
+ * keep the text in which they arrived.
  */
 import { copiedText, type TraceContext } from '../../base/index.ts'
 import { refuseUnfit } from '../codec/carried-text.ts'
@@ -17,9 +17,9 @@ import {
 } from './pubsub-client.ts'
 
 /**
- * A message that came as a row. It knows its parts, so it becomes a row again without a search.
- * They are private, because hooks of programs get the message, and may copy or print it. Only its
- * reader fills it.
+ * A message that arrived as a row of a batch. It keeps its encoded parts, so it can be turned back
+ * into a row without scanning its text. The parts are private because application hooks receive the
+ * message and may copy or print it. Only RowReader sets them.
  */
 export class RowMessage implements Message, MessageParts {
   topic = ''
@@ -55,30 +55,34 @@ const ROW_FORM = 'must be [message_id, payload, timestamp, topic, publisher, hea
 const ROW_LENGTH_MAX = 6
 
 export class RowReader {
-  /** Of the frame, which is valid JSON. */
+  /** The text of the frame, which is valid JSON. */
   readonly #text: string
-  /** The bracket or comma before the next value. */
+  /** The index of the bracket or comma before the next value. */
   #at: number
-  /** The members that a row may leave out; undefined before the first row. */
+  /**
+   * The most recent values of the members that a row may omit. They are undefined before the first
+   * row.
+   */
   #topic: string | undefined
   #timestamp: number | undefined
   #publisher: string | undefined
-  /** The same members as pieces of a message's text. */
+  /** The same members, already encoded as pieces of a message's text. */
   #beforePayload = ''
   #beforeId = ''
   #afterId = ''
 
-  /** @param at where the array of rows starts */
+  /** @param at The index in `text` at which the array of rows starts. */
   constructor(text: string, at: number) {
     this.#text = text
     this.#at = at
   }
 
   /**
-   * Call it for each row, in order.
-   * @param row as it was parsed
-   * @returns its message, or why its payload or headers can not be passed on
-   * @throws FrameError when the row has the wrong form
+   * Reads the next row. It must be called for each row, in order.
+   * @param row The parsed row.
+   * @returns The message, or the error that explains why its payload or headers cannot be
+   *   forwarded.
+   * @throws {FrameError} If the row is malformed.
    */
   read(row: unknown, index: number): RowMessage | FrameError {
     if (!this.#begin(row)) throw new FrameError(`rows.${index}`, ROW_FORM)
@@ -101,7 +105,7 @@ export class RowReader {
   }
 
   /**
-   * Takes over the members of a row that later rows may leave out. False: it has the wrong form.
+   * Stores the members of a row that later rows may omit. Returns false if the row is malformed.
    */
   #begin(row: unknown): row is readonly unknown[] {
     if (!Array.isArray(row) || row.length < 2 || row.length > ROW_LENGTH_MAX) return false
@@ -123,7 +127,7 @@ export class RowReader {
     return typeof row[0] === 'string' && this.#publisher !== undefined
   }
 
-  /** The text of the next value. */
+  /** Returns the text of the next value and advances past it. */
   #next(): string {
     const start = skipSpace(this.#text, this.#at + 1)
     const end = skipValue(this.#text, start)
@@ -132,7 +136,8 @@ export class RowReader {
   }
 
   /**
-   * It keeps no slice of the frame: in the backlog, one message would keep its whole batch alive.
+   * Builds a message that keeps no substring of the frame. Otherwise one message in the backlog
+   * would keep its whole batch in memory.
    */
   #message(
     row: readonly unknown[],
@@ -164,7 +169,7 @@ export class RowReader {
   }
 }
 
-/** @throws FrameError */
+/** @throws {FrameError} If the headers are not an object or cannot be forwarded. */
 function checkHeaders(text: string): void {
   if (!text.startsWith('{')) throw new FrameError('message.headers', 'must be an object')
   refuseUnfit(text, 'message.headers')

@@ -1,14 +1,15 @@
 /**
- * Calls that travel together: the calls of one node to another within a turn of the event loop, in
- * one frame.
+ * A bundle carries, in one frame, the calls that one node makes to another within a turn of the
+ * event loop.
  *
- * The common part of the calls (the path, the sender, the receiver) stands once at the beginning; a
- * hop on the way reads only that. Everything after it belongs to the calls: a frame that begins
- * like this is read in this way or not at all, so nothing in them can be mistaken for a member of
- * the frame. Bundles are used only between nodes that announce `bundles/1`, and only within a
- * cluster.
+ * The data common to the calls (path, sender and receiver) appears once at the start, and an
+ * intermediate node reads only that. Everything after it belongs to the calls. A frame with this
+ * prefix is read in exactly this layout or rejected, so nothing inside the calls can be mistaken
+ * for a member of the frame. Bundles are used only within a cluster, and only between nodes that
+ * announce `bundles/1`.
  *
- *     {"role":"fabric-bundle","payload":{"kind":"rpc-requests","count":2,"headers":{…},"target_node":"ws://b","calls":[{…},{…}]}}
+ *     {"role":"fabric-bundle","payload":{"kind":"rpc-requests","count":2,"headers":{…},
+ *       "target_node":"ws://b","calls":[{…},{…}]}}
  */
 
 import { isPlainText, listText, quoted, RawJson } from '../codec/json.ts'
@@ -26,23 +27,24 @@ import {
 import type { Command } from './rpc.ts'
 
 /**
- * Most calls in a bundle: a few times what real nodes send, and far from what would block a node.
+ * The maximum number of calls in a bundle. It is a few times what real nodes send, and far below
+ * what would block a node.
  */
 export const BUNDLE_CALLS_MAX = 256
 
-/** Requests of one node to another. */
+/** A bundle of requests from one node to another. */
 export interface RequestBundle {
   readonly kind: 'rpc-requests'
   readonly count: number
   readonly headers: FabricHeaders
   readonly target_node: string
-  /** The requester. */
+  /** The id of the requesting node. */
   readonly reply_to: string
   /** JSON array of {@link BundledRequest}. */
   readonly calls: RawJson
 }
 
-/** Answers of one node to requests that came together. */
+/** A bundle of one node's responses to requests that arrived together. */
 export interface ResponseBundle {
   readonly kind: 'rpc-responses'
   readonly count: number
@@ -58,7 +60,7 @@ export interface ResponseBundle {
 export type CallBundle = RequestBundle | ResponseBundle
 
 export type BundledRequest = Asked & {
-  /** Milliseconds the sender still waits. */
+  /** How much longer the sender will wait for the response, in milliseconds. */
   readonly deadline_ms: number
 }
 export type BundledResponse = Answered
@@ -67,13 +69,16 @@ export interface BundleScan {
   readonly text: string
   readonly bundle: CallBundle
   readonly headers: Span
-  /** Where the calls begin. */
+  /** The index in `text` at which the array of calls begins. */
   readonly callsAt: number
 }
 
 const END = '}}'
 
-/** Undefined for anything but a frame as {@link encodeBundle} prints it; the calls are not read. */
+/**
+ * Reads the envelope of a bundle, but not its calls. Returns undefined unless the frame has exactly
+ * the layout that {@link encodeBundle} writes.
+ */
 export function scanBundle(text: string): BundleScan | undefined {
   const reader = new LayoutReader(text)
   const isRequests = reader.passes(
@@ -114,8 +119,8 @@ function readResponses(
 }
 
 /**
- * All or none: undefined when one of them is invalid.
- * @param scan of the text the bundle came as
+ * Reads all requests of a bundle. Returns undefined if any of them is invalid.
+ * @param scan The scan of the text in which the bundle arrived, if there is one.
  */
 export function bundledRequests(
   bundle: RequestBundle,
@@ -125,8 +130,9 @@ export function bundledRequests(
 }
 
 /**
- * All or none: undefined when one of them is invalid. Results and errors are not checked.
- * @param scan of the text the bundle came as
+ * Reads all responses of a bundle, without validating their results and errors. Returns undefined
+ * if any response is malformed.
+ * @param scan The scan of the text in which the bundle arrived, if there is one.
  */
 export function bundledResponses(
   bundle: ResponseBundle,
@@ -135,7 +141,10 @@ export function bundledResponses(
   return readCalls(bundle, scan, readBundledResponse)
 }
 
-/** Reads the text of the frame if there is one: reading a character of a substring costs more. */
+/**
+ * Reads the calls from the full frame text if it is available, because reading characters from a
+ * substring is slower.
+ */
 function readCalls<T>(
   { calls, count }: CallBundle,
   scan: BundleScan | undefined,
@@ -158,7 +167,8 @@ function readBundledRequest(reader: LayoutReader): BundledRequest {
   reader.pass(',"deadline_ms":')
   const deadline_ms = reader.wholeOrNull() ?? 0
   reader.pass('}')
-  // Member by member: V8 copies a spread with a further member slowly.
+  // The members are copied one by one, because V8 is slow at a spread that is followed by another
+  // member.
   const { args, command, function_id, kwargs, request_id, resources, version_constraint } = asked
   return {
     request_id,
@@ -180,9 +190,9 @@ function readBundledResponse(reader: LayoutReader): BundledResponse {
 }
 
 /**
- * Whether a request can travel in a bundle. Requests with names beyond printable ASCII, or with
- * very long deadlines, travel alone.
- * @param deadlineMs the sender still waits
+ * Returns whether a request can be sent in a bundle. Requests that have names outside printable
+ * ASCII, or very long deadlines, are sent on their own.
+ * @param deadlineMs How much longer the sender will wait.
  */
 export function isBundled(
   {

@@ -1,11 +1,12 @@
 /**
- * Frames of calls between nodes, read and written in one pass: they are most of the traffic of a
- * busy link.
+ * A fast path that reads and writes the frames of calls between nodes in one pass. They make up
+ * most of the traffic on a busy link.
  *
- * Every implementation prints these frames with the same members in the same order, so they are
- * read by comparing the text between the values; nothing is parsed, and arguments and results are
- * skipped. A frame with another layout may be just as valid: it is left to {@link scanFabricFrame}
- * and {@link rpcPayloads}, which read all JSON. A test compares the results of both ways.
+ * Every implementation writes these frames with the same members in the same order, so the reader
+ * just compares the text between the values with the expected layout. It parses nothing and skips
+ * over arguments and results. A frame with a different layout may be equally valid, and is left to
+ * {@link scanFabricFrame} and {@link rpcPayloads}, which accept any JSON. A test compares the
+ * results of the two paths.
  */
 
 import { textSet } from '../codec/fields.ts'
@@ -22,7 +23,7 @@ import {
 } from '../fabric/fabric.ts'
 import type { FabricRpcRequest, FabricRpcResponse } from './rpc-payloads.ts'
 
-/** A frame of a call, read to the end. */
+/** A call frame that has been read completely. */
 export interface CallScan {
   readonly text: string
   readonly message: FabricMessage
@@ -31,9 +32,9 @@ export interface CallScan {
 }
 
 /**
- * A request or answer in the usual layout; undefined when the frame is anything else. The contents
- * of `args`, `kwargs`, `result`, `error` and `metadata` are not checked: they need not even be
- * JSON.
+ * Reads a request or response in the usual layout. Returns undefined for any other frame. The
+ * contents of `args`, `kwargs`, `result`, `error` and `metadata` are not validated and may not even
+ * be JSON.
  */
 export function scanCall(text: string): CallScan | undefined {
   const reader = new LayoutReader(text)
@@ -77,7 +78,10 @@ export function scanCall(text: string): CallScan | undefined {
   }
 }
 
-/** A payload that came without its frame, in the usual layout. */
+/**
+ * Reads a call payload that is not inside its frame. Returns undefined unless it has the usual
+ * layout.
+ */
 export function scanCallPayload({
   text,
 }: RawJson): FabricRpcRequest | FabricRpcResponse | undefined {
@@ -92,21 +96,27 @@ function readCall(reader: LayoutReader): FabricRpcRequest | FabricRpcResponse | 
   return undefined
 }
 
-/** The members of a request that are the same alone and in a bundle. */
+/** The members of a request that are the same whether it is sent alone or in a bundle. */
 export type Asked = Pick<
   FabricRpcRequest,
   'request_id' | 'command' | 'args' | 'kwargs' | 'resources' | 'function_id' | 'version_constraint'
 >
-/** The members of an answer that are the same alone and in a bundle. */
+/** The members of a response that are the same whether it is sent alone or in a bundle. */
 export type Answered = Pick<FabricRpcResponse, 'request_id' | 'success' | 'result' | 'error'>
 
-/** How most requests continue after their arguments. */
+/**
+ * Matches the text that follows `args` in most requests, which have only positional arguments and
+ * no constraints.
+ */
 const POSITIONAL_ONLY =
   /,"kwargs":\{\},"resources":\[\],"function_id":null,"version_constraint":null/y
 export const NO_KWARGS = new RawJson('{}')
 const NO_RESOURCES: readonly string[] = Object.freeze([])
 
-/** Reads from the id on; its opening quote was passed. */
+/**
+ * Reads the common members of a request, starting just after the opening quote of `request_id`'s
+ * value.
+ */
 export function readAsked(reader: LayoutReader): Asked {
   const request_id = reader.text()
   reader.pass(',"command":"')
@@ -135,7 +145,10 @@ export function readAsked(reader: LayoutReader): Asked {
   return { request_id, command, args, kwargs, resources, function_id, version_constraint }
 }
 
-/** Reads from the id on; its opening quote was passed. */
+/**
+ * Reads the common members of a response, starting just after the opening quote of `request_id`'s
+ * value.
+ */
 export function readAnswered(reader: LayoutReader): Answered {
   const request_id = reader.text()
   const success = reader.passes(',"success":true,"result":')
@@ -146,14 +159,14 @@ export function readAnswered(reader: LayoutReader): Answered {
   return { request_id, success, result, error: reader.value() }
 }
 
-/** The members {@link readAsked} reads, without their braces. */
+/** Serialises the members that {@link readAsked} reads, without the enclosing braces. */
 export function askedText(asked: Asked): string {
   const resources =
     asked.resources.length < 2 ? listText(asked.resources) : textSet.write(asked.resources)
   return `"request_id":${quoted(asked.request_id)},"command":${quoted(asked.command)},"args":${asked.args.text},"kwargs":${asked.kwargs.text},"resources":${resources},"function_id":${quotedOrNull(asked.function_id)},"version_constraint":${quotedOrNull(asked.version_constraint)}`
 }
 
-/** The members {@link readAnswered} reads, without their braces. */
+/** Serialises the members that {@link readAnswered} reads, without the enclosing braces. */
 export function answeredText({ error, request_id, result, success }: Answered): string {
   return `"request_id":${quoted(request_id)},"success":${success},"result":${result.text},"error":${error === null ? 'null' : error.text}`
 }
@@ -234,7 +247,7 @@ export function readHeaders(reader: LayoutReader): FabricHeaders {
   }
 }
 
-/** As {@link rpcPayloads} prints it, in one step. */
+/** Encodes a call in one step, producing the same text as {@link rpcPayloads}. */
 export function encodeCall(call: FabricRpcRequest | FabricRpcResponse): RawJson {
   return new RawJson(call.kind === 'rpc-request' ? requestText(call) : responseText(call))
 }

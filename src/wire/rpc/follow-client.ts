@@ -1,45 +1,55 @@
 /**
- * The client's half of followed requests: what commands can wait for, and frames as text. Knows no
- * validator, so that it also runs in a browser.
+ * The client's side of followed requests (`rpc-follow`), which can wait for events and stream
+ * partial results. This file defines what commands can wait for, and encodes the frames as text. It
+ * uses no validators, so that it also runs in a browser.
  */
 import { encodeJson } from '../codec/json.ts'
 import { backlogSeconds as sentSeconds } from '../pubsub/pubsub-client.ts'
 
 /** Something that a command waits for. */
 export type WaitTarget =
-  /** A message on a topic, or on any that fits a pattern. */
+  /** Waits for a message on a topic, or on any topic that matches a pattern. */
   | { readonly topic: string; readonly where?: Conditions; readonly backlogSeconds?: number }
   /**
-   * The next message of a queue. It is acknowledged if the request succeeds, and goes back to the
-   * queue otherwise.
+   * Waits for the next message of a queue. The message is acknowledged if the request succeeds, and
+   * returned to the queue otherwise.
    */
   | { readonly queue: string }
-  /** A value in the cache. With `changed`, one that is written from now on. */
+  /** Waits for a value in the cache. With `changed`, only a value written from now on counts. */
   | { readonly cache: string; readonly where?: Conditions; readonly changed?: boolean }
-  /** The result of another request, by the `id` that it was given. */
+  /** Waits for the result of another request, identified by the `id` that it was given. */
   | { readonly request: string }
 
-/** Paths into what comes, with the values they must have: `{ 'order.id': 17 }`. */
+/**
+ * Conditions on the awaited value. Each maps a path into the value to what it must equal, as in `{
+ * 'order.id': 17 }`.
+ */
 export type Conditions = Readonly<Record<string, unknown>>
 
-/** By the names under which arguments refer to what came. */
+/**
+ * The things that a command waits for, keyed by the names with which its arguments refer to the
+ * received values.
+ */
 export type WaitFor = Readonly<Record<string, WaitTarget>>
 
 export interface FollowInit {
-  /** Under which others can wait for the result. */
+  /** The id under which other requests can wait for this request's result. */
   readonly id?: string | undefined
   readonly timeoutMs: number
-  /** Partial results that the client takes ahead; undefined: it wants none. */
+  /**
+   * How many partial results the node may send ahead of what the client has consumed. If undefined,
+   * the client wants no partial results.
+   */
   readonly partsAhead?: number | undefined
-  /** @param command undefined: the only one */
+  /** What each command waits for. `command` may be omitted if the request has only one. */
   readonly waits: readonly { readonly command?: string; readonly waitFor: WaitFor }[]
 }
 
 const RPC = '{"role":"rpc",'
 
 /**
- * @param rpc the frame of the same request when nobody follows it.
- * @throws EncodingError
+ * @param rpc The frame of the same request as a plain `rpc` request.
+ * @throws {EncodingError} If a value cannot be represented in JSON.
  */
 export function followedFrame(
   rpc: string,
@@ -58,7 +68,7 @@ export function followedFrame(
       }),
     ),
   )
-  // JSON has no infinity.
+  // An infinite timeout is omitted, because JSON cannot represent Infinity.
   const limit = Number.isFinite(timeoutMs) ? { timeout_ms: timeoutMs } : {}
   const more = {
     ...(id !== undefined && { id }),
@@ -69,12 +79,12 @@ export function followedFrame(
   return `{"role":"rpc-follow",${encodeJson(more).slice(1, -1)},${rpc.slice(RPC.length)}`
 }
 
-/** Ends a followed request. */
+/** Builds the frame that cancels a followed request. */
 export function followCancel(u: string): string {
   return `{"role":"rpc-cancel","u":${encodeJson(u)}}`
 }
 
-/** @param taken how many partial results the client has taken since the beginning */
+/** @param taken The total number of partial results that the client has consumed. */
 export function followTaken(u: string, taken: number): string {
   return `{"role":"rpc-taken","u":${encodeJson(u)},"taken":${taken}}`
 }

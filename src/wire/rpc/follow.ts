@@ -1,6 +1,6 @@
 /**
- * Followed requests: they have the members of an `rpc` request, and more. Their answer is the same;
- * partial results come before it.
+ * Followed requests (`rpc-follow`) have all the members of an `rpc` request, plus some of their
+ * own. They get the same response, which may be preceded by partial results.
  */
 import { Type } from 'typebox'
 import { encodeJson } from '../codec/json.ts'
@@ -11,13 +11,13 @@ import { decodeRpcRequest, type RpcRequest } from './rpc.ts'
 
 const WAITS_MAX = 100
 const PARTS_AHEAD_MAX = 10_000
-/** It is a word of topics. */
+/** The id is used as a segment of topic names, which restricts its characters. */
 const ID = /^[\w-]{1,128}$/
 
 const Wait = Type.Object({
-  /** Under which arguments refer to what came. */
+  /** The name with which arguments refer to the received value. */
   name: Name,
-  /** The command that waits; default: the only one. */
+  /** The command that waits. It may be omitted if the request has only one. */
   command: Maybe(Name),
   topic: Maybe(Name),
   queue: Maybe(Name),
@@ -47,7 +47,7 @@ export const cancelFrame = frameSchema(
 
 export interface FollowRequest {
   readonly request: RpcRequest
-  /** Null: nobody else hears of it. */
+  /** The id under which other requests can wait for the result, or null if they cannot. */
   readonly id: string | null
   readonly timeoutMs: number
   readonly partsAhead: number
@@ -58,7 +58,7 @@ export interface WaitRequest {
   readonly name: string
   readonly command: string
   readonly kind: 'topic' | 'queue' | 'cache' | 'request'
-  /** A pattern, a queue, a key, an id. */
+  /** The topic pattern, queue name, cache key or request id, depending on `kind`. */
   readonly subject: string
   readonly where: Readonly<Record<string, unknown>>
   readonly backlogSeconds: number
@@ -67,7 +67,7 @@ export interface WaitRequest {
 
 const KINDS = ['topic', 'queue', 'cache', 'request'] as const
 
-/** @throws FrameError */
+/** @throws {FrameError} If the frame is invalid. */
 export function decodeFollow(frame: Frame, text: string): FollowRequest {
   const { id = null, parts_ahead, timeout_ms, waits = [] } = followFrame.parse(frame)
   const request = decodeRpcRequest({ ...frame, role: 'rpc' }, text)
@@ -113,8 +113,8 @@ export function decodeFollow(frame: Frame, text: string): FollowRequest {
 }
 
 /**
- * Partial results, and how far the work is.
- * @param parts JSON texts
+ * Encodes a frame with partial results and, optionally, the progress of the work.
+ * @param parts The partial results, each as JSON text.
  */
 export function encodeParts(
   u: string,
@@ -122,6 +122,6 @@ export function encodeParts(
   progress: object | undefined,
 ): string {
   const more = progress === undefined ? '' : `,"progress":${encodeJson(progress)}`
-  // Without `u`, under which the answer comes.
+  // The frame uses `request_id` instead of `u`, because `u` identifies the final response.
   return `{"role":"rpc-parts","request_id":${encodeJson(u)},"parts":[${parts.join(',')}]${more}}`
 }

@@ -1,16 +1,17 @@
 /**
- * The most frequent frames between clients and nodes: a call of one function with positional
- * arguments, and its result.
+ * A fast path for the most frequent frames between clients and nodes: a call to one function with
+ * positional arguments, and its result.
  *
- * This package always prints them in the same layout. So the text around the value is compared, and
- * only the value is parsed. A frame with another layout may be just as valid: it is left to the
- * general readers. A test compares the results of both ways.
+ * This package always writes these frames in the same layout, so the reader compares the text
+ * around the value with that layout and parses only the value. A frame with a different layout may
+ * be equally valid, and is left to the general readers. A test compares the results of the two
+ * paths.
  */
 import { copiedText } from '../../base/index.ts'
 import { nestsDeeper } from '../codec/carried-text.ts'
 import { isLossy, JSON_DEPTH_MAX, mayBeLossy, parseJson, quoted } from '../codec/json.ts'
 
-/** The label of the only command. */
+/** The name given to the single command of a plain call. */
 export const CALL_LABEL = '@call'
 
 export interface PlainCall {
@@ -25,8 +26,8 @@ export interface PlainResult {
 }
 
 /**
- * The id is cut out of the frame, and keeps the frame alive. In a longer frame the envelope hardly
- * counts.
+ * The maximum frame length for the fast path. The id is a substring of the frame and keeps all of
+ * it in memory. For longer frames, the cost of parsing the envelope hardly matters anyway.
  */
 const CHARACTERS_MAX = 2048
 const ULID_CHARACTERS = 26
@@ -49,23 +50,26 @@ const RESULT_TAIL_CHARACTERS =
   '","intermediate_results":[],"execution_summary":null}'.length
 
 /**
- * Successive calls often name one function. They share its name, which then needs no copy and no
- * new hash.
+ * Consecutive calls often name the same function. Reusing the previous string saves copying and
+ * hashing the name again.
  */
 let lastFun = ''
 
-/** @param argsText a JSON array that is not empty */
+/** @param argsText The arguments, as a non-empty JSON array. */
 export function encodePlainCall(u: string, fun: string, argsText: string): string {
   return `{"role":"rpc","cmds":[{"name":"@call","fun":${quoted(fun)},"args":${argsText}}],"u":"${u}"}`
 }
 
-/** Undefined for any other frame, and for arguments that are invalid or must stay text. */
+/**
+ * Reads a plain call. Returns undefined for any other frame, and if the arguments are invalid or
+ * cannot be parsed without loss.
+ */
 export function scanPlainCall(text: string): PlainCall | undefined {
   const end = text.length - CALL_TAIL_CHARACTERS
   const start = valueStart(text, CALL_HEAD, CALL_TAIL, end)
   if (start === undefined) return undefined
   const argsText = text.slice(start, end)
-  // A failed parse is slow, so this sorts out the usual calls with further members.
+  // A failed parse is slow, so rule out the common calls that have further members first.
   if (argsText.includes(',"kwargs":') || !argsText.endsWith(']')) return undefined
   if (nestsDeeper(argsText, JSON_DEPTH_MAX)) return undefined
   const args = parsed(JSON.parse, argsText) as unknown[] | undefined
@@ -76,7 +80,7 @@ export function scanPlainCall(text: string): PlainCall | undefined {
   return { u: idAt(text, end + BEFORE_CALL_ID), fun: lastFun, args }
 }
 
-/** Undefined for any other frame. */
+/** Reads the result of a plain call. Returns undefined for any other frame. */
 export function scanPlainResult(text: string): PlainResult | undefined {
   const end = text.length - RESULT_TAIL_CHARACTERS
   const start = valueStart(text, RESULT_HEAD, RESULT_TAIL, end)
@@ -85,7 +89,10 @@ export function scanPlainResult(text: string): PlainResult | undefined {
   return { u: idAt(text, end + BEFORE_RESULT_ID), r: { '@call': value } }
 }
 
-/** Where the value begins, if the frame has this head, and this tail from `end` on. */
+/**
+ * Returns the index at which the value begins, provided that the frame starts with `head` and has
+ * `tail` at index `end`.
+ */
 function valueStart(text: string, head: RegExp, tail: RegExp, end: number): number | undefined {
   if (end <= 0 || text.length > CHARACTERS_MAX) return undefined
   head.lastIndex = 0
@@ -94,8 +101,8 @@ function valueStart(text: string, head: RegExp, tail: RegExp, end: number): numb
 }
 
 /**
- * Undefined: the text between head and tail is not one value, so the frame has further members or
- * is invalid.
+ * Returns undefined if the text between head and tail is not a single value, which means that the
+ * frame has further members or is invalid.
  */
 function parsed(parse: (text: string) => unknown, text: string): unknown {
   try {

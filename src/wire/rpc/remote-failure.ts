@@ -1,7 +1,7 @@
 /**
- * A command that failed on another node, or could not be sent there, has its failure as *value*:
- * the protocol has no other place for it. This file turns such a value into the error that it
- * describes.
+ * When a command fails on another node, or cannot be sent there, the failure is returned as the
+ * command's *value*, because the protocol has no other place for it. This file converts such a
+ * value into the error that it describes.
  */
 import { RPC_CODES, RpcError, type RpcErrorObject } from '../errors.ts'
 import { schemaErrorIn } from '../schema-error.ts'
@@ -12,8 +12,8 @@ interface Failure {
   readonly error_type?: unknown
   readonly reason?: unknown
   /**
-   * As the function's own node would have answered it; nodes of the Python implementation leave
-   * these out.
+   * The error as the function's own node would have reported it. Python nodes omit these three
+   * members.
    */
   readonly code?: unknown
   readonly message?: unknown
@@ -21,16 +21,20 @@ interface Failure {
 }
 
 /**
- * How the details begin when a node refuses a request because it is about to end: nothing has run.
+ * The start of the error details when a node refuses a request because it is shutting down. No part
+ * of the request has run.
  */
 export const NODE_STOPPING = 'OverloadedError: the node is stopping'
 
-/** Prefix of the fabric's own failures. */
+/** The prefix of errors that come from the fabric itself. */
 const FABRIC = 'fabric_'
-/** Longest part of a cause that a message repeats. */
+/** The maximum number of characters of a cause that an error message quotes. */
 const CAUSE_CHARACTERS_MAX = 1_000
 
-/** Undefined for any other value, such as a result that happens to have a member `error`. */
+/**
+ * Returns the error that a failure value describes. Returns undefined for any other value, such as
+ * a result that happens to have an `error` member.
+ */
 export function remoteFailure(value: unknown): RpcErrorObject | undefined {
   if (typeof value !== 'object' || value === null) return undefined
   const { code, command, details, error, error_type, message } = value as Failure
@@ -38,7 +42,8 @@ export function remoteFailure(value: unknown): RpcErrorObject | undefined {
   const isFabric =
     error.startsWith(FABRIC) && (typeof command === 'string' || error === 'fabric_rpc_failed')
   if (!isFabric && (typeof command !== 'string' || typeof error_type !== 'string')) return undefined
-  // If a function misses another one, that says nothing about itself: it was found, and ran.
+  // A `commandNotFound` code is not passed through. It refers to some other function that this one
+  // tried to call, whereas this one was found and ran.
   if (
     Number.isInteger(code) &&
     code !== RPC_CODES.executionFailed &&
@@ -51,8 +56,8 @@ export function remoteFailure(value: unknown): RpcErrorObject | undefined {
 }
 
 /**
- * The failure in one line: an answered error with its cause, which is in the details, or in the
- * explanation of a function that was not found.
+ * Formats an error response as one line that includes its cause. The cause comes from the details
+ * or, for a function that was not found, from the explanation.
  */
 export function messageWithCause({ code, details, explanation, message }: RpcErrorObject): string {
   const cause = GENERAL.has(code) ? causeIn(details) : ''
@@ -64,8 +69,8 @@ export function messageWithCause({ code, details, explanation, message }: RpcErr
 }
 
 /**
- * Codes whose message is the same for every cause. All others belong to functions, with their own
- * messages.
+ * The built-in codes, whose message is the same for every cause. All other codes are defined by
+ * functions and have their own messages.
  */
 const GENERAL: ReadonlySet<number> = new Set(Object.values(RPC_CODES))
 
@@ -84,7 +89,7 @@ function cut(text: string): string {
   return text.length <= CAUSE_CHARACTERS_MAX ? text : `${text.slice(0, CAUSE_CHARACTERS_MAX)}…`
 }
 
-/** The error that another node answered with, as it is thrown here. */
+/** Converts an error response from another node into the error to throw locally. */
 export function answeredError(object: RpcErrorObject): RpcError {
   return schemaErrorIn(object) ?? new RpcError(object, messageWithCause(object))
 }

@@ -1,21 +1,24 @@
 /**
- * The client's half of RPC: requests as text, responses as values. Knows no validator, so that it
- * also runs in a browser.
+ * The client's side of RPC, which encodes requests as text and reads responses as values. It uses
+ * no validators, so that it also runs in a browser.
  */
 import type { TraceContext } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
 import { traceMembers } from '../trace-context.ts'
 import type { WaitFor } from './follow-client.ts'
 
-/** A command as a caller writes it; absent fields get their defaults. */
+/** A command as a caller writes it. Omitted fields get their defaults. */
 export interface CommandInit {
-  /** Its result has this name, also as an argument of other commands. */
+  /** The name of the command's result. Other commands can use this name as an argument. */
   readonly name: string
   /** The function to call. */
   readonly fun: string
-  /** The name of another command stands for its result, and `name.field` for a field of it. */
+  /**
+   * The positional arguments. The name of another command is replaced by its result, and
+   * `name.field` by a field of that result.
+   */
   readonly args?: readonly unknown[] | undefined
-  /** Arguments by name. */
+  /** The named arguments. */
   readonly kwargs?: Readonly<Record<string, unknown>> | undefined
   /** Resources the function must offer. */
   readonly locs?: readonly string[] | undefined
@@ -30,23 +33,23 @@ export interface CommandInit {
 export interface RequestInit {
   /** Return the results of all levels, not only of the last one. */
   readonly returnIntermediateResults?: boolean | undefined
-  /** Publish the results of each level on this topic. */
+  /** The topic on which the results of each level are published. */
   readonly intermediateResultCallbackTopic?: string | undefined
-  /** Return how many levels there were, and how long each took. */
+  /** If true, the response reports the number of levels and how long each took. */
   readonly includeExecutionSummary?: boolean | undefined
   readonly debugMode?: boolean | undefined
 }
 
 /** Members that only this package's clients send. */
 interface FrameInit extends RequestInit {
-  /** A command that fails on another node fails the request. */
+  /** If true, a command that fails on another node fails the whole request. */
   readonly raiseRemoteFailures?: boolean
 }
 
 /**
- * The request frame. Members with their default value are left out, as the protocol allows: the
- * frame of a plain call is a third shorter.
- * @throws EncodingError for an argument without a JSON form
+ * Encodes a request frame. Members that have their default value are omitted, as the protocol
+ * allows, which makes the frame of a plain call a third shorter.
+ * @throws {EncodingError} If an argument cannot be represented in JSON.
  */
 export function encodeRpcRequest(
   u: string,

@@ -1,4 +1,4 @@
-/** Calls between nodes. */
+/** The payloads of calls between nodes. */
 import { carriedElements, carriedMembers } from '../codec/carried-text.ts'
 import * as t from '../codec/fields.ts'
 import { isLossy, mayBeLossy, type RawJson } from '../codec/json.ts'
@@ -16,7 +16,7 @@ const fabricRpcRequest = t.record({
   version_constraint: t.textOrNull,
   target_cluster: t.textOrNull,
   target_node: t.textOrNull,
-  /** Node id of the requester; empty: no answer is expected. */
+  /** The id of the requesting node, or an empty string if no response is expected. */
   reply_to: t.text(''),
   federation_path: t.texts,
   federation_remaining_hops: t.nullable(t.int()),
@@ -32,14 +32,14 @@ const fabricRpcResponse = t.record({
   responder: t.text(''),
   reply_to: t.text(''),
   reply_cluster: t.textOrNull,
-  /** The request's path with the responder at its end: the way back. */
+  /** The path of the request, ending with the responder. The response travels back along it. */
   routing_path: t.texts,
 })
 export type FabricRpcResponse = t.RecordOf<typeof fabricRpcResponse>
 
 /**
- * The requester has stopped waiting, and the node that runs the request may stop. Only sent to
- * nodes that announce `roles/1`.
+ * Tells the node that is running a request that the requester has stopped waiting, so the work may
+ * be stopped. It is sent only to nodes that announce `roles/1`.
  */
 const fabricRpcCancel = t.record({
   kind: t.literal('rpc-cancel'),
@@ -56,8 +56,8 @@ export const rpcPayloads = payloadCodec({
 })
 
 /**
- * The command of a request for the executor. An argument is a value, or {@link RawJson} where only
- * its text is faithful.
+ * Converts a request into a command for the executor. Each argument is a parsed value, or a
+ * {@link RawJson} if parsing would lose information.
  */
 export function commandOf(request: FabricRpcRequest): Command {
   return {

@@ -1,9 +1,9 @@
 /**
  * `rpc` requests and their responses.
  *
- * A request is parsed and validated once; a value of `args` or `kwargs` whose lexemes a round trip
- * would change arrives as {@link RawJson}. Responses are assembled from text, since every result is
- * encoded exactly once.
+ * A request is parsed and validated once. A value in `args` or `kwargs` whose text would change in
+ * a round trip is kept as {@link RawJson}. Responses are assembled from text, because every result
+ * is encoded exactly once.
  */
 import { Type } from 'typebox'
 import type { TraceContext } from '../../base/index.ts'
@@ -15,15 +15,21 @@ import type { RpcErrorObject } from '../errors.ts'
 import { traceContextOf } from '../trace-context.ts'
 import { CALL_LABEL, scanPlainCall } from './plain-call.ts'
 
-/** One step of a request's dependency graph, all defaults filled in. */
+/** One step in a request's dependency graph, with all defaults filled in. */
 export interface Command {
-  /** Label of the step: key in the result, target of references. */
+  /**
+   * The name of the step. It is the key of the step's result, and other steps refer to the result
+   * by it.
+   */
   readonly name: string
   readonly fun: string
-  /** Values, or `RawJson` where only the text is faithful. */
+  /**
+   * The positional arguments. Each is a parsed value, or a `RawJson` if parsing would lose
+   * information.
+   */
   readonly args: readonly unknown[]
   readonly kwargs: Readonly<Record<string, unknown>>
-  /** Resources the executing function must offer, all of them. */
+  /** The resources that the function must offer. All of them are required. */
   readonly locs: readonly string[]
   readonly function_id: string | null
   readonly version_constraint: string | null
@@ -40,15 +46,18 @@ export interface RpcRequest {
   readonly include_execution_summary: boolean
   readonly debug_mode: boolean
   /**
-   * A command that fails on another node fails the request, and no other command gets its failure
-   * for a result. Only nodes of this implementation know it.
+   * If true, a command that fails on another node fails the whole request, instead of passing its
+   * failure to other commands as a result. Only nodes of this implementation support it.
    */
   readonly raise_remote_failures?: boolean
   /** The caller's trace context. */
   readonly trace?: TraceContext | undefined
 }
 
-/** Most resources that one command may require: each is compared with those of every candidate. */
+/**
+ * The maximum number of resources that one command may require. It is limited because each one is
+ * compared with the resources of every candidate.
+ */
 const RESOURCES_MAX = 256
 
 const CommandFrame = Type.Object({
@@ -73,7 +82,8 @@ export const rpcRequestFrame = frameSchema(
     include_execution_summary: Type.Optional(Type.Boolean()),
     debug_mode: Type.Optional(Type.Boolean()),
     raise_remote_failures: Type.Optional(Type.Unknown()),
-    // An invalid context is ignored: it must never fail a request.
+    // The trace members accept any value. An invalid trace context is ignored, because it must
+    // never fail a request.
     traceparent: Type.Optional(Type.Unknown()),
     tracestate: Type.Optional(Type.Unknown()),
     trace_hops: Type.Optional(Type.Unknown()),
@@ -81,9 +91,9 @@ export const rpcRequestFrame = frameSchema(
 )
 
 /**
- * @param parsed the parsed frame, `role` already known to be `rpc`
- * @param text the text it was parsed from
- * @throws FrameError
+ * @param parsed The parsed frame, whose `role` is already known to be `rpc`.
+ * @param text The text from which the frame was parsed.
+ * @throws {FrameError} If the frame is invalid.
  */
 export function decodeRpcRequest(parsed: unknown, text: string): RpcRequest {
   if (nestsDeeper(text, JSON_DEPTH_MAX + ARGUMENT_LEVEL)) throw tooDeep('cmds')
@@ -113,7 +123,10 @@ export function decodeRpcRequest(parsed: unknown, text: string): RpcRequest {
   }
 }
 
-/** As {@link decodeRpcRequest} for the frame of a plain call; undefined for any other text. */
+/**
+ * A fast path for {@link decodeRpcRequest} that handles the frame of a plain call. Returns
+ * undefined for any other text.
+ */
 export function scanRpcRequest(text: string): RpcRequest | undefined {
   const call = scanPlainCall(text)
   if (call === undefined) return undefined
@@ -144,14 +157,17 @@ export function bareRequest(u: string, cmd: Command): RpcRequest {
   }
 }
 
-/** Levels around an argument: frame, commands, command and its arguments. */
+/**
+ * The number of nesting levels around an argument: the frame, the command list, the command and its
+ * arguments.
+ */
 const ARGUMENT_LEVEL = 4
 
 function holdsNumbers(cmd: Command): boolean {
   return mayBeLossy(cmd.args) || mayBeLossy(cmd.kwargs)
 }
 
-/** The same commands, each lossy argument replaced by its slice of the frame. */
+/** Returns the commands with each lossy argument replaced by its original text from the frame. */
 function withCarriedArguments(cmds: readonly Command[], text: string): Command[] {
   const out: Command[] = []
   scanArray(text, memberStarts(text, 0).get('cmds') ?? 0, (from) => {
@@ -170,7 +186,10 @@ function withCarriedArguments(cmds: readonly Command[], text: string): Command[]
 
 const NO_EXTRAS = ',"intermediate_results":[],"execution_summary":null}'
 
-/** Per-level record of an instrumented request. Result values are JSON text. */
+/**
+ * The record for one level of a request that asked for intermediate results. The result values are
+ * JSON text.
+ */
 export interface IntermediateResult {
   readonly request_id: string
   readonly level_index: number
@@ -178,7 +197,7 @@ export interface IntermediateResult {
   readonly accumulated_results: ReadonlyMap<string, string>
   readonly total_levels: number
   readonly completed_levels: number
-  /** End of the level, Unix seconds. */
+  /** The time at which the level finished, in Unix seconds. */
   readonly timestamp: number
   readonly execution_time_ms: number
 }
@@ -188,20 +207,21 @@ export interface ExecutionSummary {
   readonly total_execution_time_ms: number
   readonly total_levels: number
   readonly level_execution_times: readonly number[]
-  /** First level with the longest time. */
+  /** The index of the slowest level. In a tie, it is the first one. */
   readonly bottleneck_level_index: number
   readonly average_level_time_ms: number
   readonly parallel_commands_executed: number
   readonly cross_cluster_hops: number
 }
 
-/** Response to a request whose last level holds this one command. */
+/** Encodes the response to a request whose last level has only this command. */
 export function encodeSingleResult(u: string, name: string, resultText: string): string {
   return `{"r":{${quoted(name)}:${resultText}},"error":null,"u":${quoted(u)}${NO_EXTRAS}`
 }
 
 /**
- * Response with the results of the last level, and the further parts that the request asked for.
+ * Encodes a response with the results of the last level, plus the intermediate results and the
+ * summary if they were requested.
  */
 export function encodeRpcResponse(
   u: string,
@@ -216,12 +236,12 @@ export function encodeRpcResponse(
   return `{"r":${encodeResults(results)},"error":null,"u":${encodeJson(u)}${extras}`
 }
 
-/** Acknowledgement of a `server` frame: `r` is a plain word. */
+/** Encodes the acknowledgement of a `server` frame, in which `r` is a plain string. */
 export function encodeServerReply(u: string, word: string): string {
   return `{"r":${encodeJson(word)},"error":null,"u":${encodeJson(u)}${NO_EXTRAS}`
 }
 
-/** @throws EncodingError when the details have no JSON form */
+/** @throws {EncodingError} If the details cannot be represented in JSON. */
 export function encodeRpcError(u: string, error: RpcErrorObject): string {
   return `{"r":null,"error":${encodeJson(error)},"u":${encodeJson(u)}${NO_EXTRAS}`
 }

@@ -1,10 +1,11 @@
 /**
- * Keys of the cache as people write them. Knows no validator, so that it also runs in a browser.
+ * Parses and formats cache keys in the text form that users write. It uses no validators, so that
+ * it also runs in a browser.
  */
 
 export const CACHE_KEY_VERSION_DEFAULT = 'v1.0.0'
 
-/** Which entry is meant. */
+/** The parts of a key that identify a cache entry. */
 export interface CacheKeyParts {
   readonly namespace: string
   readonly identifier: string
@@ -12,9 +13,9 @@ export interface CacheKeyParts {
 }
 
 /**
- * Reads `quotes:eurusd`, or with a version `quotes:eurusd:v2`. The namespace ends at the first
- * colon; the identifier may contain others. Without any colon the namespace is empty, which no
- * entry has.
+ * Parses a key such as `quotes:eurusd`, or `quotes:eurusd:v2` with a version. The namespace ends at
+ * the first colon, and the identifier may contain further colons. A key without a colon gets an
+ * empty namespace, which matches no entry.
  */
 export function cacheKeyParts(text: string): CacheKeyParts {
   const first = text.indexOf(':')
@@ -29,14 +30,18 @@ export function cacheKeyParts(text: string): CacheKeyParts {
 
 const VERSION = /^v\d+(?:\.\d+)*$/
 
-/** The text of a key as caches file it: always with its version. */
+/** Returns the key in the form in which caches store it, which always includes the version. */
 export function wholeCacheKey(text: string): string {
   return text + missingVersion(text)
 }
 
-/** What a key lacks to be a {@link wholeCacheKey}. */
+/**
+ * Returns the suffix that turns a key into a {@link wholeCacheKey}: the default version, or an
+ * empty string if the key has a version.
+ */
 export function missingVersion(text: string): string {
-  // Most keys end like no version at all.
+  // Check the last characters first, because most keys do not end in anything that looks like a
+  // version.
   let at = text.length - 1
   for (
     let code = text.charCodeAt(at);
@@ -56,7 +61,7 @@ const NINE = 57
 const COLON = 58
 const LETTER_V = 118
 
-/** The shortest text that means the same entry: without the default version. */
+/** Returns the shortest key for the same entry, by dropping the default version. */
 export function shortCacheKey(text: string): string {
   const short = text.endsWith(DEFAULT_ENDING) ? text.slice(0, -DEFAULT_ENDING.length) : text
   return cacheKeyParts(short).version === CACHE_KEY_VERSION_DEFAULT ? short : text

@@ -1,18 +1,21 @@
-/** What caches send one another. */
+/** The messages that the caches on different nodes exchange. */
 
 import * as t from '../codec/fields.ts'
 import { payloadCodec } from '../codec/payload-codec.ts'
 import { cacheChange, cacheDigest, cacheEntry, cacheKey, cacheOperation } from './cache.ts'
 
-/** Every node with a cache gets it. */
+/** An operation is sent to every node that has a cache, so it is serialised only once. */
 const sentOperation = t.writtenOnce(cacheOperation)
 
 const cacheOperationMessage = t.record({
   kind: t.literal('cache_operation'),
   operation: sentOperation,
-  /** Null: the node that receives it. */
+  /** The target node, or null if the message is for whichever node receives it. */
   target_node: t.textOrNull,
-  /** Further operations for the same node. Only nodes that list recent changes read them. */
+  /**
+   * Further operations for the same node. Only nodes that support lists of recent changes read
+   * them.
+   */
   more: t.omittable(t.list(sentOperation)),
 })
 export type CacheOperationMessage = t.RecordOf<typeof cacheOperationMessage>
@@ -21,22 +24,22 @@ const addressed = { request_id: t.id, reply_to: t.text(''), target_node: t.textO
 const answered = { request_id: t.id, reply_to: t.text(''), responder: t.text('') }
 
 /**
- * Recent changes by the time of writing, in slots: nodes whose sums are equal know the same ones.
- * Both ends of the range belong to it.
+ * Checksums of the recent changes, grouped into slots by write time. Nodes with equal checksums
+ * know the same changes. The range of slots includes both ends.
  */
 const cacheChangeSums = t.record({ from_slot: t.int(), to_slot: t.int(), sums: t.mapOf(t.text()) })
 export type CacheChangeSums = t.RecordOf<typeof cacheChangeSums>
-/** One hash for all of these sums. */
+/** A single hash over the checksums of all slots in the range. */
 const cacheChangeRoot = t.record({ from_slot: t.int(), to_slot: t.int(), root: t.text() })
 export type CacheChangeRoot = t.RecordOf<typeof cacheChangeRoot>
-/** Sums of the parts of slots. A slot without any is meant as a whole. */
+/** The checksums of the parts of each slot. An empty list stands for the whole slot. */
 const cacheChangeParts = t.mapOf(t.list(t.text()))
 export type CacheChangeParts = t.RecordOf<typeof cacheChangeParts>
-/** All changes in the slots whose sums differ, down to `from_slot`. */
+/** All changes in the slots whose checksums differ, going back as far as `from_slot`. */
 const cacheChangeList = t.record({
   from_slot: t.int(),
   slots: t.list(t.int()),
-  /** Of a slot that is not listed as a whole, the parts that are. */
+  /** For each slot that is only partly listed, the parts that are listed. */
   parts: t.omittable(t.mapOf(t.list(t.int()))),
   changes: t.list(cacheChange),
 })
@@ -45,11 +48,14 @@ export type CacheChangeList = t.RecordOf<typeof cacheChangeList>
 const cacheDigestRequest = t.record({
   kind: t.literal('cache_digest_request'),
   ...addressed,
-  /** Asks for recent changes instead of a digest of everything. */
+  /** Requests the recent changes instead of a digest of the whole cache. */
   recent: t.omittable(cacheChangeSums),
-  /** Asks first whether there is any difference. Only for nodes that compare roots. */
+  /**
+   * Asks first whether there is any difference at all. It is sent only to nodes that support
+   * comparing root hashes.
+   */
   root: t.omittable(cacheChangeRoot),
-  /** Asks for the recent changes in parts of slots. */
+  /** Requests the recent changes in particular parts of slots. */
   parts: t.omittable(cacheChangeParts),
 })
 export type CacheDigestRequest = t.RecordOf<typeof cacheDigestRequest>
@@ -58,7 +64,7 @@ const cacheDigestResponse = t.record({
   ...answered,
   digest: t.nullable(cacheDigest),
   recent: t.omittable(cacheChangeList),
-  /** Below a root that differs. */
+  /** The checksums of the slots, sent if the root hashes differ. */
   sums: t.omittable(cacheChangeSums),
 })
 export type CacheDigestResponse = t.RecordOf<typeof cacheDigestResponse>

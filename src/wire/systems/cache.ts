@@ -1,8 +1,8 @@
 /**
- * Shapes of the cache: keys, metadata and entries as they travel between nodes, and the
- * `cache-request` family that clients speak.
+ * The cache's wire formats: keys, metadata and entries as they are sent between nodes, and the
+ * `cache-request` family of frames that clients use.
  *
- * Values are passed on unread.
+ * Cached values are passed on as text without being interpreted.
  */
 import { copiedText } from '../../base/index.ts'
 import { refuseUnfit, wholeCharacters } from '../codec/carried-text.ts'
@@ -40,11 +40,11 @@ const replicationPolicy: t.Field<ReplicationPolicy> = {
 export const cacheMetadata = t.record({
   computation_cost_ms: t.float(0),
   dependencies: t.list(cacheKey),
-  /** Null: never expires. */
+  /** The lifetime of the entry, or null if it never expires. */
   ttl_seconds: t.nullable(t.float()),
   replication_policy: replicationPolicy,
   access_patterns: t.rawObject,
-  /** Region names. */
+  /** The names of regions. */
   geographic_hints: t.texts,
   quality_score: t.float(1),
   created_by: t.text(''),
@@ -54,7 +54,7 @@ export type CacheMetadata = t.RecordOf<typeof cacheMetadata>
 
 const CACHE_OPERATION_TYPES = ['put', 'delete', 'invalidate', 'query', 'anti_entropy'] as const
 
-/** A change of one cache that others repeat. */
+/** A change to one node's cache that the other nodes replicate. */
 export const cacheOperation = t.record({
   operation_type: t.oneOf(CACHE_OPERATION_TYPES),
   operation_id: t.id,
@@ -66,15 +66,15 @@ export const cacheOperation = t.record({
   value: t.raw('null'),
   metadata: t.nullable(cacheMetadata),
   /**
-   * First 16 hex digits of SHA-256 over the canonical text of the value; empty when the sender does
-   * not know it.
+   * The first 16 hex digits of the SHA-256 hash of the value's canonical text. It is empty if the
+   * sender does not know the hash.
    */
   value_hash: t.text(''),
   invalidation_pattern: t.text(''),
   consistency_level: t.oneOf(CONSISTENCY_LEVELS, 'eventual'),
   /**
-   * How long ago the value was written, since clocks differ. Nodes of the Python implementation
-   * leave it out.
+   * How long ago the value was written. An age is sent because the nodes' clocks differ. Python
+   * nodes omit it.
    */
   age_seconds: t.omittable(t.float()),
 })
@@ -82,7 +82,7 @@ export type CacheOperation = t.RecordOf<typeof cacheOperation>
 
 const cacheDigestEntry = t.record({
   key: cacheKey,
-  /** Largest counter of the entry's vector clock. */
+  /** The largest counter in the entry's vector clock. */
   version: t.int(0),
   timestamp: t.time(),
   value_hash: t.text(''),
@@ -90,25 +90,25 @@ const cacheDigestEntry = t.record({
   node_id: t.text(''),
 })
 
-/** What a node holds, by text key. */
+/** A summary of the entries that a node holds, keyed by the text form of their keys. */
 export const cacheDigest = t.record({
   node_id: t.text(''),
   timestamp: t.time(),
   entries: t.mapOf(cacheDigestEntry),
   total_entries: t.natural(0),
   total_size_bytes: t.natural(0),
-  /** Opaque to receivers. */
+  /** A hash of the digest, which receivers treat as opaque. */
   digest_hash: t.text(''),
 })
 export type CacheDigest = t.RecordOf<typeof cacheDigest>
 
 /**
- * That an entry was written or deleted, or that entries were invalidated by a pattern: whatever is
- * older is out of date.
+ * Records that an entry was written or deleted, or that entries were invalidated by a pattern. Any
+ * older copy of those entries is stale.
  */
 export const cacheChange = t.record({
   key: cacheKey,
-  /** Empty: it is about the key alone. */
+  /** The invalidation pattern, or an empty string if the change affects only `key`. */
   invalidation_pattern: t.text(''),
   deleted: t.bool(false),
   timestamp: t.time(),
@@ -126,9 +126,9 @@ export const cacheEntry = t.record({
   replication_sites: t.textSet,
   vector_clock: t.clock,
   checksum: t.text(''),
-  /** The node that wrote it. Nodes of the Python implementation leave it out. */
+  /** The node that wrote the entry. Python nodes omit it. */
   source_node: t.omittable(t.text()),
-  /** As in {@link cacheOperation}. */
+  /** How long ago the value was written, as in {@link cacheOperation}. */
   age_seconds: t.omittable(t.float()),
 })
 export type CacheEntry = t.RecordOf<typeof cacheEntry>
@@ -146,7 +146,7 @@ const cacheOptions = t.record({
 })
 export type CacheOptions = t.RecordOf<typeof cacheOptions>
 
-/** All levels by default; unknown ones are left out. */
+/** Reads a list of cache levels, ignoring unknown ones. The default is all levels. */
 function readLevels(value: unknown): readonly CacheLevel[] {
   return Array.isArray(value) ? CACHE_LEVELS.filter((level) => value.includes(level)) : CACHE_LEVELS
 }
@@ -158,7 +158,10 @@ const atomicOperation = t.record({
   increment_by: t.float(0),
   ttl_seconds: t.nullable(t.float()),
   conditions: t.rawObject,
-  /** Absent and false differ: only an explicit false refuses a missing key. */
+  /**
+   * Absent is not the same as false. The operation fails on a missing key only if this is
+   * explicitly false.
+   */
   create_if_missing: t.omittable(t.bool()),
   initial_value: t.raw('null'),
 })
@@ -199,7 +202,10 @@ export const cacheRequest = t.record({
   u: t.text(),
   timestamp: t.time(),
   version: t.text(CACHE_PROTOCOL_VERSION),
-  /** Not an enumeration: an unknown operation is answered, not refused. */
+  /**
+   * This is not an enumeration, so that an unknown operation gets a cache response instead of
+   * making the frame invalid.
+   */
   operation: t.text(),
   key: t.omittable(cacheKey),
   options: t.defaulted(cacheOptions),
@@ -215,7 +221,7 @@ export type CacheRequest = t.RecordOf<typeof cacheRequest>
 const CACHE_STATUSES = ['hit', 'miss', 'error', 'partial', 'timeout', 'conflict'] as const
 
 /**
- * An entry as clients see it: metadata flattened into it, dependencies as
+ * An entry as clients see it. The metadata is flattened into it, and dependencies are written as
  * `namespace:identifier:version`.
  */
 const cacheResponseEntry = t.record({
@@ -247,7 +253,7 @@ export const cacheResponse = t.record({
 })
 export type CacheResponse = t.RecordOf<typeof cacheResponse>
 
-/** One-way. */
+/** The `cache-analytics` frame, which gets no response. */
 export const cacheAnalytics = t.record({
   role: t.literal('cache-analytics'),
   u: t.text(),
@@ -263,8 +269,8 @@ export const cacheAnalytics = t.record({
 export type CacheAnalytics = t.RecordOf<typeof cacheAnalytics>
 
 /**
- * `pattern` is another word for `invalidation_pattern`.
- * @throws FrameError
+ * Decodes a `cache-request` frame, accepting `pattern` as an alias for `invalidation_pattern`.
+ * @throws {FrameError} If the frame is invalid.
  */
 export function decodeCacheRequest(
   parsed: Readonly<Record<string, unknown>>,
@@ -279,10 +285,10 @@ export function decodeCacheRequest(
 }
 
 /**
- * A value out of a frame as a cache keeps it: readable for every receiver, and a copy, since a
- * slice would keep the whole frame.
- * @param where its path in the frame
- * @throws FrameError for numbers and nesting that not every receiver can read
+ * Prepares a value from a frame for storage in a cache. The value is made readable for every
+ * receiver, and is copied because a substring would keep the whole frame in memory.
+ * @param where The path of the value in the frame.
+ * @throws {FrameError} If the value has numbers or nesting that not every receiver can parse.
  */
 export function keptValue({ text }: RawJson, where: string): RawJson {
   refuseUnfit(text, where)

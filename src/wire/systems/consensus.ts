@@ -1,7 +1,7 @@
-/** Proposals and votes that directly connected nodes exchange; there is no answer to either. */
+/** The proposals and votes that directly connected nodes exchange. Neither gets a response. */
 import * as t from '../codec/fields.ts'
 
-/** A value and where it stands in causal order. */
+/** A value with its position in causal order. */
 const consensusValue = t.record({
   value: t.raw('null'),
   vector_clock: t.clock,
@@ -15,11 +15,11 @@ const proposal = {
   state_key: t.text(),
   proposed_value: consensusValue,
   required_votes: t.int(),
-  /** Unix seconds. */
+  /** The deadline for reaching consensus, in Unix seconds. */
   consensus_deadline: t.float(),
 }
 
-/** The proposal as it travels by gossip. */
+/** A proposal in the form in which it is gossiped. */
 export const consensusProposalObject = t.record(proposal)
 
 export const consensusProposal = t.record({

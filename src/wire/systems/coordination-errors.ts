@@ -1,18 +1,18 @@
 /**
- * Why the members of a coordination group could not do what was asked. Nodes throw these errors,
- * and send them as a line of text like all others: `coordinationError` makes the same class of it
- * again, so that programs catch one class wherever they run.
+ * The errors for operations that a coordination group could not perform. Nodes throw these errors
+ * and send them as a line of text, like all other errors. `coordinationError` converts that text
+ * back to the original class, so that applications catch the same class wherever they run.
  */
 import { MpregError } from '../errors.ts'
 
 /**
- * Nobody leads, because fewer than a majority of the members can reach one another. Nothing was
- * done.
+ * There is no leader, because fewer than a majority of the members can reach one another. The
+ * operation was not performed.
  */
 export class NoMajorityError extends MpregError {
   override readonly name = 'NoMajorityError'
   readonly code = 'no_majority'
-  /** Members that the node which was asked can not reach. */
+  /** The members that the queried node cannot reach. */
   readonly missing: readonly string[]
 
   constructor(message: string, options?: ErrorOptions) {
@@ -22,30 +22,30 @@ export class NoMajorityError extends MpregError {
 }
 
 /**
- * The answer was not there in time, or the leader changed. The change may have been made, or may
- * still be.
+ * The response did not arrive in time, or the leader changed. The change may have been applied, or
+ * may still be applied later.
  */
 export class OutcomeUnknownError extends MpregError {
   override readonly name = 'OutcomeUnknownError'
   readonly code = 'outcome_unknown'
 }
 
-/** A key, value, name or option that can not be. */
+/** A key, value, name or option is invalid. */
 export class CoordinationInputError extends MpregError {
   override readonly name = 'CoordinationInputError'
   readonly code = 'invalid_coordination_input'
 }
 
 /**
- * Changes that a watch asks for are not kept any more: read the present values, and watch from
- * their revision on.
+ * The changes that a watch asked for are no longer retained. Read the current values, and watch
+ * from their revision.
  */
 export class HistoryGoneError extends MpregError {
   override readonly name = 'HistoryGoneError'
   readonly code = 'history_gone'
 }
 
-/** The rules of `coordination_rights` do not let the caller do this. */
+/** The `coordination_rights` rules do not allow the caller to perform this operation. */
 export class CoordinationDeniedError extends MpregError {
   override readonly name = 'CoordinationDeniedError'
   readonly code = 'coordination_denied'
@@ -61,8 +61,9 @@ const CLASSES = {
 const PATTERN = new RegExp(`\\b(${Object.keys(CLASSES).join('|')}): (.*)`, 's')
 
 /**
- * @param error as another node answered it.
- * @returns undefined: it is none of these
+ * Converts an error to the matching coordination error class.
+ * @param error The error as another node reported it.
+ * @returns The converted error, or undefined if it is not a coordination error.
  */
 export function coordinationError(error: unknown): MpregError | undefined {
   if (Object.values(CLASSES).some((known) => error instanceof known)) return error as MpregError

@@ -1,7 +1,7 @@
 /**
- * Discovery queries as clients send them: one optional object, whose fields are loosely typed.
- * Scopes are checked, a scalar counts as a list of one, and pages are selected by a token with
- * offset and limit.
+ * Reads discovery queries from clients. A query is one optional object with loosely typed fields.
+ * Scopes are validated, a scalar counts as a list with one element, and a page is selected by a
+ * token that holds an offset and a limit.
  */
 
 import { MpregError } from '../errors.ts'
@@ -10,8 +10,8 @@ import { SCOPES, type Scope } from '../fabric/catalog.ts'
 export type QueryFields = Readonly<Record<string, unknown>>
 
 /**
- * An invalid field of a query. It is answered as a failed execution; the name is the one such
- * failures have on the wire.
+ * Thrown for an invalid field in a query. It is reported as a failed execution, under the name
+ * `ValueError` that such failures have on the wire.
  */
 export class QueryError extends MpregError {
   override readonly name = 'ValueError'
@@ -19,8 +19,8 @@ export class QueryError extends MpregError {
 }
 
 /**
- * Undefined when no scope is asked for.
- * @throws QueryError `Unsupported discovery scope: x`
+ * Reads the scope of a query. Returns undefined if none is given.
+ * @throws {QueryError} If the scope is unknown. The message is `Unsupported discovery scope: x`.
  */
 export function queryScope(value: unknown): Scope | undefined {
   const word = queryText(value).trim().toLowerCase()
@@ -30,13 +30,13 @@ export function queryScope(value: unknown): Scope | undefined {
   return scope
 }
 
-/** In any case; `cluster` is an older name of `zone`. */
+/** Looks up a scope by name, ignoring case. `cluster` is an older name for `zone`. */
 export function scopeNamed(text: string): Scope | undefined {
   const word = text.toLowerCase()
   return SCOPES.find((known) => known === (word === 'cluster' ? 'zone' : word))
 }
 
-/** 0 for `local` to 3 for `global`. */
+/** Returns the rank of a scope, from 0 for `local` to 3 for `global`. */
 export function scopeRank(scope: string): number {
   return SCOPES.indexOf(scope as Scope)
 }
@@ -45,12 +45,14 @@ export function queryText(value: unknown): string {
   return value === undefined || value === null ? '' : String(value)
 }
 
-/** These names are kept, in audits and in counters of viewers. */
+/**
+ * The length of names is limited because they are stored in audit logs and in per-viewer counters.
+ */
 const NAME_CHARACTERS_MAX = 512
 
 /**
- * A name that will be kept.
- * @throws QueryError when it is too long for that
+ * Reads a name that will be stored.
+ * @throws {QueryError} If the name is too long.
  */
 export function queryName(request: QueryFields, field: string): string {
   const name = queryText(request[field])
@@ -64,8 +66,8 @@ export function queryList(value: unknown): string[] {
 }
 
 /**
- * Undefined when it is not given.
- * @throws QueryError for what is neither true nor false
+ * Reads a boolean field. Returns undefined if it is not given.
+ * @throws {QueryError} If the value is neither true nor false.
  */
 export function queryFlag(request: QueryFields, field: string): boolean | undefined {
   const value = request[field]
@@ -81,13 +83,13 @@ const PAGE_LIMIT_MAX = 2000
 
 export interface Page<T> {
   readonly items: readonly T[]
-  /** Absent on the last page. */
+  /** The token for the next page. It is absent on the last page. */
   readonly next_page_token?: string
 }
 
 /**
- * One page of a list. An explicit `limit` wins over the one the token carries; an invalid token
- * means the start.
+ * Returns one page of a list. An explicit `limit` overrides the limit in the page token. An invalid
+ * token selects the first page.
  */
 export function pageOf<T>(list: readonly T[], request: QueryFields): Page<T> {
   const token = /^(\d+):(\d+)$/.exec(queryText(request.page_token).trim())

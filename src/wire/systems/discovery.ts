@@ -1,7 +1,7 @@
 /**
- * Namespaces, and the records about who may see them.
+ * Namespaces, and the records that control who may see them.
  *
- * A namespace is a dotted name; a filter or a rule for `svc` covers `svc` and everything below it,
+ * A namespace is a dotted name. A filter or rule for `svc` covers `svc` and everything below it,
  * but not `svc2`.
  */
 
@@ -15,12 +15,12 @@ export function namespaceMatches(filter: string, name: string): boolean {
   return filter === '' || name === filter || name.startsWith(`${filter}.`)
 }
 
-/** A name up to its last dot; empty without one. */
+/** Returns the part of a name before its last dot, or an empty string if it has no dot. */
 export function namespaceOf(name: string): string {
   return name.slice(0, Math.max(0, name.lastIndexOf('.')))
 }
 
-/** Left out while empty. */
+/** Wraps a list field so that it is omitted when the list is empty. */
 function unlessEmpty<T>(field: t.Field<readonly T[]>): t.Field<readonly T[] | undefined> {
   return {
     ...t.omittable(field),
@@ -32,7 +32,7 @@ function unlessEmpty<T>(field: t.Field<readonly T[]>): t.Field<readonly T[] | un
   }
 }
 
-/** One object may stand for a list of one. */
+/** A list field that also accepts a single object as a list with one element. */
 function many<T>(element: t.Field<T>): t.Field<readonly T[]> {
   const elements = t.list(element)
   const asList = (value: unknown): unknown =>
@@ -41,8 +41,8 @@ function many<T>(element: t.Field<T>): t.Field<readonly T[]> {
 }
 
 /**
- * Names that restrict something: a list, or a single name. Without names there is no restriction,
- * so an invalid name must not be read as no name.
+ * A list of names, or a single name, that restricts access. An empty list means no restriction, so
+ * an invalid name is rejected rather than skipped.
  */
 const names: t.RecordField<readonly string[]> = {
   ...t.textSet,
@@ -65,7 +65,7 @@ const names: t.RecordField<readonly string[]> = {
   },
 }
 
-/** Scopes in any case; `cluster` is an older name of `zone`. */
+/** A set of scopes, read without regard to case. `cluster` is an older name for `zone`. */
 const scopeSet: t.RecordField<readonly Scope[]> = {
   ...names,
   read(value, reading, at) {
@@ -80,12 +80,12 @@ const scopeSet: t.RecordField<readonly Scope[]> = {
   write: names.write,
 }
 
-/** A time in which summaries may leave the cluster. */
+/** A period during which summaries may be exported from the cluster. */
 export const cutoverWindow = t.record({
   starts_at: t.float(0),
-  /** Open-ended without. */
+  /** The end of the window. If absent, the window is open-ended. */
   ends_at: t.omittable(t.float()),
-  /** Scopes exported in the window; none: those of the rule. */
+  /** The scopes that are exported during the window. If there are none, the rule's scopes apply. */
   export_scopes: unlessEmpty(scopeSet),
   allow_summaries: t.omittable(t.bool()),
 })
@@ -93,9 +93,12 @@ export type CutoverWindow = t.RecordOf<typeof cutoverWindow>
 
 export const namespaceRule = t.record({
   namespace: t.text(''),
-  /** Clusters that may announce entries here; none: all. */
+  /** The clusters that may announce entries in this namespace. If the list is empty, all may. */
   owners: names,
-  /** Clusters that may see it. With neither clusters nor tenants everyone may. */
+  /**
+   * The clusters that may see this namespace. If neither clusters nor tenants are listed, it is
+   * visible to all.
+   */
   visibility: names,
   visibility_tenants: unlessEmpty(names),
   export_scopes: scopeSet,
@@ -105,7 +108,7 @@ export const namespaceRule = t.record({
 })
 export type NamespaceRule = t.RecordOf<typeof namespaceRule>
 
-/** A check or a change of the rules. */
+/** An audit entry for a validation or a change of the rules. */
 export const policyAuditEntry = t.record({
   event: t.text(),
   timestamp: t.time(),
@@ -116,9 +119,9 @@ export const policyAuditEntry = t.record({
 })
 export type PolicyAuditEntry = t.RecordOf<typeof policyAuditEntry>
 
-/** A decision to show something to a caller, or to hide it. */
+/** An audit entry for a decision to show something to a caller or to hide it. */
 export const accessAuditEntry = t.record({
-  /** The command. */
+  /** The name of the command that was called. */
   event: t.text(),
   timestamp: t.time(),
   viewer_cluster_id: t.text(),
@@ -131,7 +134,7 @@ export const accessAuditEntry = t.record({
 })
 export type AccessAuditEntry = t.RecordOf<typeof accessAuditEntry>
 
-/** A node's answer about its own functions, as far as another node passes it on. */
+/** The part of a node's description of its own functions that another node forwards. */
 export const describedFunctions = t.record({
   items: t.list(t.record({ identity: functionIdentity, spec: t.omittable(t.rawObject) })),
 })

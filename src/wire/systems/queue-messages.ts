@@ -1,6 +1,6 @@
 /**
- * A message of a queue with its options: as it waits, as its consumer gets it, and as a dead
- * letter.
+ * A queue message with its options, in each of its forms: waiting, delivered to a consumer, and as
+ * a dead letter.
  */
 import type { RawJson } from '../codec/json.ts'
 import type {
@@ -9,12 +9,14 @@ import type {
   QueueMessageOptions,
 } from './queue-payloads.ts'
 
-/** Options that a sender may set; null or absent is the queue's default. */
+/**
+ * The options that a sender may set. An option that is null or absent takes the queue's default.
+ */
 export type QueueSendOptions = {
   readonly [K in keyof QueueMessageOptions]?: QueueMessageOptions[K] | null
 }
 
-/** The same with every default filled in. */
+/** The options of a message with every default filled in. */
 export type ConcreteQueueOptions = {
   readonly [K in keyof QueueMessageOptions]: NonNullable<QueueMessageOptions[K]>
 }
@@ -26,24 +28,27 @@ export interface QueueMessage {
   readonly payload: RawJson
   readonly delivery_guarantee: QueueMessageGuarantee
   readonly options: ConcreteQueueOptions
-  /** Unix seconds. */
+  /** When the message was created, in Unix seconds. */
   readonly created_at: number
 }
 
 /** A message as a consumer gets it. */
 export interface ReceivedQueueMessage extends QueueMessage {
   /**
-   * 1 for the first delivery. An acknowledgement may name it, so that a late one does not count for
-   * a later delivery.
+   * The number of this delivery, starting at 1. An acknowledgement may include it, so that a late
+   * acknowledgement is not applied to a later delivery.
    */
   readonly attempt: number
 }
 
 /** A message that waits for its delivery. */
 export interface WaitingQueueMessage extends QueueMessage {
-  /** Deliveries so far. */
+  /** The number of deliveries so far. */
   readonly attempts: number
-  /** When its delay ends, Unix seconds; null: it has none, or it is over. */
+  /**
+   * When the message's delay ends, in Unix seconds. It is null if there is no delay or it has
+   * already passed.
+   */
   readonly ready_at: number | null
 }
 
@@ -52,9 +57,9 @@ export interface DeadLetter {
   readonly reason: DeadLetterReason
   /** The last error that a consumer reported, if any. */
   readonly detail: string | null
-  /** Number of its deliveries. */
+  /** The number of times that the message was delivered. */
   readonly attempts: number
   readonly last_delivered_to: readonly string[]
-  /** Unix seconds. */
+  /** When the message became a dead letter, in Unix seconds. */
   readonly died_at: number
 }

@@ -1,4 +1,4 @@
-/** What nodes send one another about queues. */
+/** The payloads that nodes exchange to operate queues. */
 import * as t from '../codec/fields.ts'
 import { payloadCodec } from '../codec/payload-codec.ts'
 
@@ -12,7 +12,10 @@ export const QUEUE_MESSAGE_GUARANTEES = [
 export type QueueMessageGuarantee = (typeof QUEUE_MESSAGE_GUARANTEES)[number]
 const guarantee = t.oneOf(QUEUE_MESSAGE_GUARANTEES, 'at_least_once')
 
-/** Some receivers fail on nulls, so a sender writes numbers. */
+/**
+ * The options of a message. Senders write numbers for the nullable options, because some receivers
+ * fail on null.
+ */
 const queueMessageOptions = t.record({
   priority: t.int(0),
   delay_seconds: t.float(0),
@@ -21,11 +24,14 @@ const queueMessageOptions = t.record({
   acknowledgment_timeout_seconds: t.nullable(t.float()),
   required_acknowledgments: t.nullable(t.int()),
   headers: t.mapOf(t.text()),
-  /** Messages of one key are delivered one after another. */
+  /** Messages with the same key are delivered one after another. */
   order_key: t.omittable(t.text()),
-  /** The message takes the place of the one with this key that waits for its first delivery. */
+  /**
+   * The message replaces an earlier one with the same key that is still waiting for its first
+   * delivery.
+   */
   replace_key: t.omittable(t.text()),
-  /** A queue with `fair_share` serves these keys in turn. */
+  /** A queue with `fair_share` takes turns between the messages of different keys. */
   fair_key: t.omittable(t.text()),
 })
 export type QueueMessageOptions = t.RecordOf<typeof queueMessageOptions>
@@ -38,15 +44,18 @@ const DEAD_LETTER_REASONS = [
 ] as const
 export type DeadLetterReason = (typeof DEAD_LETTER_REASONS)[number]
 
-/** How a message became a dead letter: the members of `DeadLetter` besides the message. */
+/**
+ * Describes how a message became a dead letter. It has all members of `DeadLetter` except the
+ * message.
+ */
 export const deathRecord = t.record({
   reason: t.oneOf(DEAD_LETTER_REASONS, 'Max retries exceeded'),
   /** The last error that a consumer reported, if any. */
   detail: t.textOrNull,
-  /** Number of its deliveries. */
+  /** The number of times that the message was delivered. */
   attempts: t.int(0),
   last_delivered_to: t.texts,
-  /** Unix seconds. */
+  /** When the message became a dead letter, in Unix seconds. */
   died_at: t.time(),
 })
 export type DeathRecord = t.RecordOf<typeof deathRecord>
@@ -62,12 +71,15 @@ const queueRequest = t.record({
   target_cluster: t.text(''),
   subscription_id: t.textOrNull,
   subscriber_id: t.textOrNull,
-  /** An acknowledgement is sent only if there is one. */
+  /** The receiver sends an acknowledgement only if this token is set. */
   ack_token: t.textOrNull,
   required_cluster_acks: t.int(1),
   options: t.defaulted(queueMessageOptions),
   created_at: t.time(),
-  /** The message becomes a dead letter again. Older nodes deliver it. */
+  /**
+   * If set, the receiver stores the message as a dead letter again. Older nodes ignore this member
+   * and deliver the message.
+   */
   dead_letter: t.omittable(deathRecord),
 })
 export type QueueRequest = t.RecordOf<typeof queueRequest>
@@ -126,10 +138,10 @@ const queueConsensusVote = t.record({
   consensus_id: t.id,
   voter_cluster: t.text(''),
   vote: t.bool(),
-  /** Two different ones from the same voter prove it faulty. */
+  /** Two different response payloads from the same voter prove that the voter is faulty. */
   response_payload: t.rawObject,
   timestamp: t.time(),
-  /** Why it does not agree. */
+  /** Why the voter votes against the request. */
   reason: t.omittable(t.text()),
 })
 export type QueueConsensusVote = t.RecordOf<typeof queueConsensusVote>
@@ -140,7 +152,7 @@ export const queuePayloads = payloadCodec({
   queue_subscribe: queueSubscribe,
   queue_unsubscribe: queueUnsubscribe,
 })
-/** Clusters vote before a message is sent to all of them. */
+/** The payloads with which clusters vote before a message is sent to all of them. */
 export const votePayloads = payloadCodec({
   queue_consensus_request: queueConsensusRequest,
   queue_consensus_vote: queueConsensusVote,

@@ -1,53 +1,63 @@
 /**
- * Queue records: the options of a queue, its counters and the outcome of a send. The `queue_*`
- * functions of a node take and return these records, and the code of queues uses them itself.
- * Clients in browsers read them too, so this file imports no validators.
+ * The records for a queue's options, its counters and the outcome of a send. A node's `queue_*`
+ * functions take and return these records, and the queue implementation uses them internally.
+ * Browser clients also read them, so this file imports no validators.
  */
 
 export const QUEUE_TYPES = ['fifo', 'priority', 'delay'] as const
 export type QueueType = (typeof QUEUE_TYPES)[number]
 
-/** The options of one queue. Durations in seconds. */
+/** The options of one queue. Durations are in seconds. */
 export interface QueueConfig {
   readonly queue_type: QueueType
-  /** Messages that may wait; one more is refused. */
+  /** The maximum number of waiting messages. Further sends are refused. */
   readonly max_size: number
-  /** How long a pulled message belongs to its consumer. */
+  /** How long a pulled message stays reserved for its consumer. */
   readonly default_visibility_timeout_seconds: number
   /** How long a pushed message may go without acknowledgement. */
   readonly default_acknowledgment_timeout_seconds: number
-  /** Age at which a waiting message is dropped; null: never. */
+  /** The age at which a waiting message is dropped, or null to keep messages indefinitely. */
   readonly message_ttl_seconds: number | null
-  /** False: a message that would become a dead letter is dropped, and counted. */
+  /** If false, a message that would become a dead letter is counted and dropped instead. */
   readonly enable_dead_letter_queue: boolean
-  /** Deliveries before a message becomes a dead letter; null: its `max_retries` + 1. */
+  /**
+   * The number of deliveries after which a message becomes a dead letter. If null, it is the
+   * message's `max_retries` + 1.
+   */
   readonly dead_letter_max_receives: number | null
-  /** Dead letters kept; the oldest make room. */
+  /** The maximum number of dead letters to keep. The oldest ones are dropped first. */
   readonly dead_letters_max: number
   readonly enable_deduplication: boolean
   readonly deduplication_window_seconds: number
-  /** Deliveries after the first. */
+  /** The maximum number of redeliveries after the first delivery. */
   readonly max_retries: number
-  /** Wait before the first redelivery, doubled for each further one, with jitter; 0: none. */
+  /**
+   * The delay before the first redelivery. It doubles for each further one and has jitter added. 0
+   * means no delay.
+   */
   readonly retry_backoff_seconds: number
   readonly retry_backoff_max_seconds: number
   /**
-   * A message without subscribers waits for a consumer; false: it becomes a dead letter at once.
+   * If true, a message without subscribers waits for a consumer. If false, it becomes a dead letter
+   * immediately.
    */
   readonly hold_without_subscribers: boolean
-  /** Deliveries that may wait for acknowledgement; then deliveries pause. */
+  /** The maximum number of unacknowledged deliveries. At this limit, the queue pauses delivery. */
   readonly max_in_flight: number
-  /** Deliveries are spread out so that there are no more; null: as many as consumers take. */
+  /**
+   * The maximum delivery rate. Deliveries are spaced out to stay within it. If null, messages are
+   * delivered as fast as consumers take them.
+   */
   readonly max_deliveries_per_second: number | null
   /**
-   * The queue serves the `fair_key`s of its messages in turn, one delivery each; messages without
-   * one share a key. Priorities and `order_key` order the messages within a key. Either limit for
-   * each key implies it.
+   * If true, the queue takes turns between the `fair_key`s of its messages, with one delivery per
+   * key. Messages without a key count as one key. Within a key, priorities and `order_key`
+   * determine the order. Setting either per-key limit implies this option.
    */
   readonly fair_share?: boolean | undefined
-  /** As `max_in_flight`, for each `fair_key`; null or absent: no limit. */
+  /** Like `max_in_flight`, but for each `fair_key`. If null or absent, there is no limit. */
   readonly max_in_flight_per_key?: number | null | undefined
-  /** As `max_deliveries_per_second`, for each `fair_key`. */
+  /** Like `max_deliveries_per_second`, but for each `fair_key`. */
   readonly max_deliveries_per_second_per_key?: number | null | undefined
 }
 
@@ -55,17 +65,18 @@ export interface QueueSendResult {
   readonly success: boolean
   readonly message_id: string
   /**
-   * The cluster a message was enqueued in, or sent to; where it is handed out at once
-   * (`fire_and_forget` on the queue's node) its subscribers.
+   * The cluster in which the message was enqueued or to which it was sent. For a message that is
+   * delivered immediately (`fire_and_forget` on the queue's own node), it lists the subscribers
+   * instead.
    */
   readonly delivered_to: readonly string[]
   readonly failed_deliveries: readonly string[]
   readonly error_message: string | null
-  /** Unix seconds. */
+  /** The time of the send, in Unix seconds. */
   readonly delivery_timestamp: number
 }
 
-/** Why a message for several clusters was not sent, or did not get to all that should have it. */
+/** Why a message for several clusters was not sent, or did not reach all its target clusters. */
 export type ClusterSendFailure =
   | 'no_target_clusters'
   | 'consensus_failed'
@@ -77,80 +88,91 @@ export type ClusterSendFailure =
   | 'too_many_dispatches'
   | 'stopping'
 
-/** What a cluster said to a message for several, and whether its queue has it. */
+/**
+ * One cluster's vote on a message for several clusters, and whether the message reached its queue.
+ */
 export interface ClusterOutcome {
   readonly cluster_id: string
-  /** Of its vote. */
+  /** The weight of the cluster's vote. */
   readonly weight: number
-  /** Null: it was not asked, or has not answered. */
+  /** The cluster's vote, or null if it was not asked or has not answered. */
   readonly vote: 'yes' | 'no' | 'contradictory' | null
-  /** Null: the message was not sent there. */
+  /** Whether the message reached the cluster's queue, or null if it was not sent there. */
   readonly delivered: boolean | null
-  /** Why it said no or nothing, or why the message is not there. */
+  /** Why the cluster voted no or did not vote, or why the message did not arrive. */
   readonly problem: string | null
 }
 
 export interface ClusterSendResult {
   readonly success: boolean
-  /** Also the id of the message in each queue. */
+  /** The id of the dispatch, which is also the id of the message in each queue. */
   readonly dispatch_id: string
-  /** Null: the clusters did not vote. */
+  /** The id of the vote, or null if the clusters did not vote. */
   readonly consensus_id: string | null
   readonly delivered_clusters: readonly string[]
-  /** To which the message was sent, and whose queue does not have it. */
+  /** The clusters to which the message was sent but whose queue does not have it. */
   readonly failed_clusters: readonly string[]
   readonly error_code: ClusterSendFailure | null
   readonly error_message: string | null
-  /** Unix seconds. */
+  /** The time of the send, in Unix seconds. */
   readonly delivery_timestamp: number
   readonly clusters: readonly ClusterOutcome[]
 }
 
 export interface QueueStatistics {
   readonly messages_sent: number
-  /** Deliveries, one for each subscriber. */
+  /** The number of deliveries, counting one for each subscriber. */
   readonly messages_received: number
   readonly messages_acknowledged: number
-  /** Became dead letters, or would have. */
+  /**
+   * The number of messages that became dead letters, or would have if dead letters were enabled.
+   */
   readonly messages_failed: number
   readonly messages_expired: number
   readonly messages_requeued: number
-  /** Sends refused because the queue was full, or as duplicates. */
+  /**
+   * The numbers of sends refused because the queue was full (this member) and because they were
+   * duplicates (the next one).
+   */
   readonly messages_refused: number
   readonly messages_duplicate: number
   readonly messages_redriven: number
-  /** Removed for a newer message with the same `replace_key`. */
+  /** The number of messages replaced by a newer one with the same `replace_key`. */
   readonly messages_replaced: number
   readonly current_queue_size: number
   readonly current_in_flight_count: number
   readonly dead_letters: number
-  /** Dead letters that made room for newer ones. */
+  /** The number of dead letters dropped to make room for newer ones. */
   readonly dead_letters_dropped: number
-  /** Times deliveries paused because too many went without acknowledgement. */
+  /** How often delivery was paused because too many messages were unacknowledged. */
   readonly in_flight_pauses: number
-  /** Consumers that wait for a message. */
+  /** The number of consumers that are waiting for a message. */
   readonly waiting_receivers: number
-  /** From delivery to acknowledgement. */
+  /** The mean time from delivery to acknowledgement. */
   readonly average_processing_time_seconds: number
-  /** Unix seconds: when counting began. */
+  /** When counting began, in Unix seconds. */
   readonly last_reset_time: number
-  /** Acknowledged share of all finished messages, 0 to 1; 0 if there are none. */
+  /**
+   * The fraction of finished messages that were acknowledged, from 0 to 1. It is 0 if none have
+   * finished.
+   */
   readonly success_rate: number
 }
 
-/** How far the work on a message in flight is, as its consumer reports it. */
+/** The progress of a message in flight, as its consumer reports it. */
 export interface QueueProgress {
   readonly message_id: string
   readonly subscriber_id: string
   readonly attempt: number
   readonly progress: string
-  /** Unix seconds. */
+  /** The time of the report, in Unix seconds. */
   readonly reported_at: number
 }
 
 /**
- * Which of the queues with a topic pattern get what is published there: all, or one of those that
- * share the pattern and the strategy.
+ * Determines which of the queues routed from a topic pattern receive a publication. With
+ * `fanout_all`, all of them do. With any other strategy, one of the queues that share the pattern
+ * and the strategy does.
  */
 export type RouteStrategy =
   | 'fanout_all'
@@ -159,12 +181,15 @@ export type RouteStrategy =
   | 'load_balanced'
   | 'random_selection'
 
-/** The part of a queue in a topic pattern. */
+/** How a queue shares a topic pattern with other queues. */
 export interface RouteShare {
   readonly strategy: RouteStrategy
-  /** For `priority_weighted`: the highest goes first. */
+  /** The priority for `priority_weighted`. The queue with the highest priority is preferred. */
   readonly priority: number
-  /** Its share among the others; more is more. */
+  /**
+   * The queue's weight relative to the other queues. A higher weight gets a larger share of the
+   * messages.
+   */
   readonly weight: number
 }
 
@@ -173,19 +198,19 @@ export interface QueueSchedule {
   readonly name: string
   readonly cron: string
   readonly time_zone: string
-  /** The next time, Unix seconds. */
+  /** When the next message is due, in Unix seconds. */
   readonly due_at: number
 }
 
-/** Messages that are ready, and wait for a limit of their `fair_key`. */
+/** The messages that are ready but held back by a limit on their `fair_key`. */
 export interface HeldByKey {
   readonly messages: number
-  /** The ten keys with the most. */
+  /** The ten keys with the most held messages. */
   readonly keys: readonly HeldKey[]
 }
 
 export interface HeldKey {
-  /** Empty: messages without a key. */
+  /** The `fair_key`, or an empty string for messages without one. */
   readonly key: string
   readonly messages: number
   readonly limit: 'max_deliveries_per_second_per_key' | 'max_in_flight_per_key'
@@ -193,34 +218,40 @@ export interface HeldKey {
 
 export interface QueueInfo {
   readonly name: string
-  /** It delivers nothing until it is resumed. */
+  /** If true, the queue delivers nothing until it is resumed. */
   readonly paused: boolean
   readonly config: QueueConfig
   readonly statistics: QueueStatistics
   readonly subscriptions: number
   /** Topic patterns whose publications are enqueued here. */
   readonly topic_routes: readonly string[]
-  /** Those of them that it shares with other queues. */
+  /** The topic routes that this queue shares with other queues. */
   readonly shared_routes: readonly (RouteShare & { readonly topic_pattern: string })[]
   readonly schedules: readonly QueueSchedule[]
-  /** The latest reports, the newest last. */
+  /** The most recent progress reports, oldest first. */
   readonly progress: readonly QueueProgress[]
-  /** Absent: the queue has no limits for each key. */
+  /** The messages held back by per-key limits. It is absent if the queue has no such limits. */
   readonly held_by_key?: HeldByKey
 }
 
-/** A queue at one node. Of a queue that nodes share, the messages are those of all nodes. */
+/**
+ * The counts of a queue on one node. For a queue that several nodes share, the message counts cover
+ * all nodes.
+ */
 export interface QueueCounts {
   readonly queue_name: string
   readonly node_id: string
   readonly waiting: number
   readonly in_flight: number
   readonly dead_letters: number
-  /** Subscriptions, and consumers that wait for a message or work on one. */
+  /**
+   * The number of subscriptions, plus the consumers that are waiting for a message or working on
+   * one.
+   */
   readonly consumers: number
 }
 
-/** Of all queues of a node. */
+/** The totals over all queues of a node. */
 export interface QueueTotals {
   readonly total_queues: number
   readonly total_messages_sent: number

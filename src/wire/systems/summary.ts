@@ -1,9 +1,9 @@
 /**
- * The messages that discovery publishes: service summaries on `mpreg.discovery.summary…`, changes
- * of the catalog on `mpreg.discovery.delta…`.
+ * The messages that discovery publishes: service summaries on `mpreg.discovery.summary…`, and
+ * catalog changes on `mpreg.discovery.delta…`.
  *
- * A summary describes one function in one cluster: how many nodes serve it, where, and how well. It
- * names no nodes.
+ * A summary describes one function in one cluster: how many nodes serve it, in which regions, and
+ * how healthy it is. It does not name any nodes.
  */
 
 import * as t from '../codec/fields.ts'
@@ -11,9 +11,15 @@ import { FrameError } from '../errors.ts'
 import { catalogDelta, normalizeScope, SCOPES, type Scope } from '../fabric/catalog.ts'
 import type { Message } from '../pubsub/pubsub.ts'
 
-/** Topic of the changes of a node's catalog; those of a namespace are also below it. */
+/**
+ * The topic for changes to a node's catalog. The changes in each namespace are also published on a
+ * subtopic.
+ */
 export const DELTA_TOPIC = 'mpreg.discovery.delta'
-/** Topic of the summaries; those of a scope, and of a namespace, are also below it. */
+/**
+ * The topic for service summaries. The summaries for each scope and each namespace are also
+ * published on subtopics.
+ */
 export const SUMMARY_TOPIC = 'mpreg.discovery.summary'
 /** Common prefix of all topics that discovery publishes on. */
 export const DISCOVERY_PREFIX = 'mpreg.discovery.'
@@ -29,7 +35,7 @@ export function summaryTopic(scope: Scope | null, namespace = ''): string {
 const HEALTH_BANDS = ['healthy', 'degraded', 'critical'] as const
 export type HealthBand = (typeof HEALTH_BANDS)[number]
 
-/** Shortest and longest round trip, ms; `[0, 0]` when none was measured. */
+/** The shortest and longest round-trip times in ms, or `[0, 0]` if none has been measured. */
 const latencyBand: t.Field<readonly [number, number]> = {
   ...t.list(t.natural()),
   read(value) {
@@ -45,7 +51,7 @@ function isBound(value: number | undefined): value is number {
   return value !== undefined && Number.isFinite(value) && value >= 0
 }
 
-/** Left out when there is none. */
+/** An optional scope, which is omitted when there is none. */
 const scope: t.Field<Scope | undefined> = {
   ...t.omittable(t.oneOf(SCOPES)),
   read: (value) =>
@@ -63,9 +69,9 @@ export const serviceSummary = t.record({
   ttl_seconds: t.float(0),
   generated_at: t.time(),
   scope,
-  /** Of the rule that covers the namespace. */
+  /** The version of the rule that covers the namespace. */
   policy_version: t.omittable(t.text()),
-  /** Cluster whose nodes serve it. */
+  /** The cluster whose nodes serve the function. */
   source_cluster: t.omittable(t.text()),
 })
 export type ServiceSummary = t.RecordOf<typeof serviceSummary>
@@ -75,7 +81,7 @@ export const summaryMessage = t.record({
   summaries: t.list(serviceSummary),
   namespaces: t.texts,
   source_node: t.text(''),
-  /** Cluster of the node that exports them. */
+  /** The cluster of the node that exports the summaries. */
   source_cluster: t.text(''),
   published_at: t.time(),
   scope,
@@ -85,7 +91,7 @@ export type SummaryMessage = t.RecordOf<typeof summaryMessage>
 /** Payload on the delta topics. */
 export const catalogDeltaMessage = t.record({
   delta: catalogDelta,
-  /** `<kind>_added` and `<kind>_removed`. */
+  /** The numbers of changed entries, under the keys `<kind>_added` and `<kind>_removed`. */
   counts: t.mapOf(t.natural()),
   namespaces: t.texts,
   source_node: t.text(''),
@@ -95,9 +101,9 @@ export const catalogDeltaMessage = t.record({
 export type CatalogDeltaMessage = t.RecordOf<typeof catalogDeltaMessage>
 
 /**
- * What a message on one of these topics holds.
- * @param now Unix seconds.
- * @throws FrameError
+ * Reads the payload of a message on one of the discovery topics.
+ * @param now The current time in Unix seconds.
+ * @throws {FrameError} If the payload is invalid.
  */
 export function readPayload<T>(payload: t.Field<T>, { text }: Message, now: number): T {
   return t.readMember(payload, JSON.parse(text), 'payload', { text, now, dropped: [] })

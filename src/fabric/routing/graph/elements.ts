@@ -1,9 +1,10 @@
 /**
- * Nodes and edges of the federation graph: their known properties, the cost of using them, and when
- * they are not used at all.
+ * The nodes and edges of the federation graph: their properties, the cost of using them, and the
+ * conditions under which they are unusable.
  *
- * Costs are roughly milliseconds: latency counts as it is, and the rest is converted at fixed rates
- * (a link that loses everything costs 100 ms, an unreliable one up to 50 ms). Lower is better.
+ * Costs are roughly in milliseconds, and lower is better. Latency counts directly, and other
+ * metrics are converted at fixed rates: total packet loss costs 100 ms, and unreliability costs up
+ * to 50 ms.
  */
 import { METRIC_BLEND } from './constants.ts'
 
@@ -11,7 +12,7 @@ export interface GraphNode {
   readonly nodeId: string
   readonly maxCapacity: number
   readonly currentLoad: number
-  /** 0 to 1. */
+  /** The node's health, from 0 to 1. */
   readonly healthScore: number
   readonly processingLatencyMs: number
 }
@@ -22,24 +23,24 @@ export interface GraphEdge {
   readonly targetId: string
   readonly latencyMs: number
   readonly bandwidthMbps: number
-  /** 0 to 1. */
+  /** The link's reliability, from 0 to 1. */
   readonly reliabilityScore: number
-  /** 0 to 1. */
+  /** The fraction of the link's capacity in use, from 0 to 1. */
   readonly currentUtilization: number
-  /** 0 to 1. */
+  /** The fraction of packets lost, from 0 to 1. */
   readonly packetLossRate: number
   readonly jitterMs: number
-  /** 1 is neutral. */
+  /** Adjusts the edge's cost. A value of 1 is neutral. */
   readonly costFactor: number
-  /** Measurements taken in so far. */
+  /** The number of measurements applied so far. */
   readonly sampleCount: number
-  /** Which of its metrics were measured; the others are assumptions. */
+  /** The metrics that were actually measured. The others hold assumed values. */
   readonly measured: ReadonlySet<MeasuredMetric>
 }
 
 export const UNMEASURED: ReadonlySet<MeasuredMetric> = new Set()
 
-/** The possible members of an edge's measurement; missing ones keep their values. */
+/** One measurement of an edge. Metrics that are omitted keep their current values. */
 export interface EdgeSample {
   readonly latencyMs?: number
   readonly bandwidthMbps?: number
@@ -50,7 +51,7 @@ export interface EdgeSample {
 
 export type MeasuredMetric = keyof EdgeSample
 
-/** Part of the capacity in use, at most 1. */
+/** Returns the fraction of a node's capacity that is in use, at most 1. */
 export function nodeUtilization({
   currentLoad,
   maxCapacity,
@@ -87,8 +88,8 @@ export function isEdgeUsable(edge: GraphEdge): boolean {
 }
 
 /**
- * The edge after one more measurement: the first value of a metric is taken as it is, later ones
- * change the running mean. Values that are no numbers are ignored.
+ * Returns the edge with one more measurement applied. The first value of a metric is taken as is,
+ * and later values update its running mean. Negative and non-finite values are ignored.
  */
 export function withSample(edge: GraphEdge, sample: EdgeSample): GraphEdge {
   let { measured } = edge

@@ -1,8 +1,8 @@
 /**
- * The federation graph: clusters and the links between them, with their costs.
+ * The federation graph holds the clusters and the links between them, with their costs.
  *
- * An edge has two directions, which may differ in their metrics but are added and removed together.
- * Whoever feeds the graph also removes what no longer exists.
+ * An edge has two directions, which may have different metrics but are added and removed together.
+ * Nothing expires by itself: the code that adds nodes and edges must also remove them.
  */
 import type { GraphStatistics } from '../../../wire/index.ts'
 import { COST_MAX, GRAPH_EDGES_MAX, GRAPH_NODES_MAX } from './constants.ts'
@@ -19,20 +19,20 @@ import {
 } from './elements.ts'
 import type { Arcs } from './shortest-path.ts'
 
-/** A node as it is added; missing members get the best possible values. */
+/** The input for adding a node. Omitted fields default to those of a healthy, idle node. */
 type NewGraphNode = Pick<GraphNode, 'nodeId'> & Partial<GraphNode>
 
-/** One direction of an edge as it is added. */
+/** The input for adding one direction of an edge. */
 export type EdgeMetrics = Pick<GraphEdge, 'latencyMs' | 'bandwidthMbps' | 'reliabilityScore'> &
   Partial<GraphEdge>
 
-/** The edges that a search may use. */
+/** Restricts the edges that a search may use. */
 export interface ArcFilter {
   /** Nodes that must not be entered. */
   readonly avoid?: ReadonlySet<string>
   /** Edges not to be used in either direction. */
   readonly without?: EdgeSet
-  /** Whether the path may go from its source to this neighbour. */
+  /** Returns true if the path's first hop may go to this neighbour. */
   readonly firstHop?: (nodeId: string) => boolean
 }
 
@@ -41,14 +41,14 @@ export interface EdgeSet {
   has(a: string, b: string): boolean
 }
 
-/** A node as a search sees it. */
+/** A node with the cost and usability that a search needs. */
 export interface NodeState {
   readonly node: GraphNode
   readonly weight: number
   readonly usable: boolean
 }
 
-/** One direction of an edge as a search sees it. */
+/** One direction of an edge, with the cost and usability that a search needs. */
 export interface EdgeState {
   readonly edge: GraphEdge
   readonly weight: number
@@ -56,9 +56,9 @@ export interface EdgeState {
 }
 
 /**
- * A change of a node or of one direction of an edge. Without `before` it is new, without `after` it
- * was removed. A new node is not reported, since no path changes before its first edge; when a node
- * is removed, its edges were removed before.
+ * A change of a node or of one direction of an edge. `before` is undefined for an addition, and
+ * `after` is undefined for a removal. New nodes are not reported, because no path changes until a
+ * node gets its first edge. A node's edges are removed before the node itself.
  */
 export type GraphChange =
   | { readonly kind: 'node'; readonly before: NodeState; readonly after: NodeState | undefined }
@@ -70,7 +70,7 @@ export type GraphChange =
 
 interface NodeRecord {
   state: NodeState
-  /** By the node that the edge leads to. */
+  /** The outgoing edges, keyed by their target node. */
   readonly edges: Map<string, EdgeRecord>
 }
 
@@ -97,26 +97,26 @@ const EDGE_DEFAULTS = {
 
 export class FederationGraph {
   readonly #nodes = new Map<string, NodeRecord>()
-  /** Undirected edges. */
+  /** The number of undirected edges. */
   #edgeCount = 0
   #version = 0
   #refusedTotal = 0
   readonly #observers: ((change: GraphChange) => void)[] = []
 
   /**
-   * Grows with exactly those changes that may make another path the best: a cached path is valid
-   * while it stays the same.
+   * A counter that increases whenever a change could make a different path the best one. A cached
+   * path is valid as long as the version is unchanged.
    */
   get version(): number {
     return this.#version
   }
 
-  /** Additions refused because the graph is full. */
+  /** The number of additions refused because the graph was full. */
   get refusedTotal(): number {
     return this.#refusedTotal
   }
 
-  /** Adds or replaces a node; false when the graph is full. */
+  /** Adds or replaces a node. Returns false if the graph is full. */
   addNode(given: NewGraphNode): boolean {
     const node: GraphNode = { ...NODE_DEFAULTS, ...given }
     const record = this.#nodes.get(node.nodeId)
@@ -133,7 +133,7 @@ export class FederationGraph {
     return true
   }
 
-  /** False when the node is unknown. */
+  /** Updates a node's metrics. Returns false if the node is unknown. */
   updateNode(nodeId: string, metrics: Partial<Omit<GraphNode, 'nodeId'>>): boolean {
     const record = this.#nodes.get(nodeId)
     if (record === undefined) return false
@@ -141,7 +141,7 @@ export class FederationGraph {
     return true
   }
 
-  /** Removes a node and its edges; false when it is unknown. */
+  /** Removes a node and its edges. Returns false if the node is unknown. */
   removeNode(nodeId: string): boolean {
     const record = this.#nodes.get(nodeId)
     if (record === undefined) return false
@@ -153,8 +153,9 @@ export class FederationGraph {
   }
 
   /**
-   * Adds or replaces an edge with the metrics from `a` to `b` and, unless they are the same, back.
-   * False for an edge from a node to itself, for unknown ends, and when the graph is full.
+   * Adds or replaces an edge. `there` holds the metrics from `a` to `b`, and `back` those of the
+   * reverse direction if they differ. Returns false if the two ends are the same node, an end is
+   * unknown, or the graph is full.
    */
   addEdge(a: string, b: string, there: EdgeMetrics, back: EdgeMetrics = there): boolean {
     const source = this.#nodes.get(a)
@@ -172,7 +173,7 @@ export class FederationGraph {
     return true
   }
 
-  /** Takes a measurement into both directions; false when the edge is unknown. */
+  /** Applies a measurement to both directions of an edge. Returns false if the edge is unknown. */
   updateEdge(a: string, b: string, sample: EdgeSample): boolean {
     const there = this.#edge(a, b)
     const back = this.#edge(b, a)
@@ -182,7 +183,7 @@ export class FederationGraph {
     return true
   }
 
-  /** Removes both directions; false when the edge is unknown. */
+  /** Removes both directions of an edge. Returns false if the edge is unknown. */
   removeEdge(a: string, b: string): boolean {
     const there = this.#edge(a, b)
     const back = this.#edge(b, a)
@@ -208,7 +209,7 @@ export class FederationGraph {
     for (const { state } of this.#nodes.values()) yield state.node
   }
 
-  /** Both directions of every edge. */
+  /** Yields both directions of every edge. */
   *edges(): Generator<GraphEdge> {
     for (const { edges } of this.#nodes.values())
       for (const { state } of edges.values()) yield state.edge
@@ -222,14 +223,14 @@ export class FederationGraph {
     return this.#nodes.get(nodeId)?.state.usable === true
   }
 
-  /** One direction. */
+  /** Returns true if the edge is usable in the direction from `sourceId` to `targetId`. */
   isUsable(sourceId: string, targetId: string): boolean {
     return this.#edge(sourceId, targetId)?.state.usable === true
   }
 
   /**
-   * What a search from `source` sees: usable edges to healthy nodes. The cost of an arc is that of
-   * the edge and of the node entered.
+   * Returns the arcs available to a search from `source`, which are the usable edges to healthy
+   * nodes. An arc costs the weight of its edge plus that of the node it enters.
    */
   arcs(source: string, { avoid, firstHop, without }: ArcFilter): Arcs {
     return (nodeId, visit) => {
@@ -244,7 +245,7 @@ export class FederationGraph {
     }
   }
 
-  /** Calls `observer` after every further change of a node or an edge. */
+  /** Calls `observer` after every later change of a node or an edge. */
   observe(observer: (change: GraphChange) => void): void {
     this.#observers.push(observer)
   }
@@ -265,7 +266,8 @@ export class FederationGraph {
       healthy_nodes: healthy,
       total_edges: this.#edgeCount,
       usable_edges: usable,
-      // The format knows hubs as nodes of their own; here every node is a cluster.
+      // The statistics format has separate node types for hubs, but in this graph every node is a
+      // cluster.
       node_types: { cluster: total, local_hub: 0, regional_hub: 0, global_hub: 0 },
       average_connectivity: (2 * this.#edgeCount) / Math.max(1, total),
       health_ratio: healthy / Math.max(1, total),
@@ -324,8 +326,8 @@ function stateOfEdge(edge: GraphEdge): EdgeState {
 }
 
 /**
- * A search needs costs that can be added up and are not negative; with any other value, the node or
- * edge is unusable.
+ * Converts a weight to a finite, non-negative cost that a search can add up. NaN and excessive
+ * weights become Infinity, which makes the node or edge unusable.
  */
 function cost(weight: number): number {
   return weight <= COST_MAX ? Math.max(0, weight) : Number.POSITIVE_INFINITY

@@ -1,7 +1,7 @@
 /**
- * Keeps the graph of clusters up to date while the node runs: adds measurements
- * (metric-collector.ts), drops paths that are no longer valid (path-invalidation.ts), and turns
- * weak places into suggestions (graph-optimizer.ts).
+ * Keeps the graph of clusters up to date while the node runs. It applies measurements
+ * (metric-collector.ts), drops cached paths that are no longer valid (path-invalidation.ts), and
+ * turns weak points into suggestions (graph-optimizer.ts).
  */
 import type { Env } from '../../../base/index.ts'
 import type {
@@ -24,12 +24,12 @@ export interface RoutedGraph extends KnownGraph {
 
 export interface GraphMonitorDeps {
   readonly env: Env
-  /** What is measured. */
+  /** The graph that measurements are applied to. */
   readonly graph: FederationGraph
-  /** Of the router over it. */
+  /** The path invalidation of the router that searches `graph`. */
   readonly invalidation: PathInvalidation
   readonly sources: readonly MetricSource[]
-  /** The most complete graph at present, in which weak places are searched. */
+  /** Returns the most complete graph currently available, which is searched for weak points. */
   readonly fullestGraph: () => RoutedGraph
 }
 
@@ -63,12 +63,12 @@ export class GraphMonitor {
   }
 
   snapshot() {
-    // Comes first: the status includes the suggestions for the present graph.
+    // Compute the suggestions first, because the status reports on them.
     const suggestions = this.#optimizer.suggestions()
     return {
-      /** The largest graph, with its measurements. */
+      /** The most complete graph, with its measurements. */
       graph: this.#clusterGraph(),
-      /** For that graph, the most urgent first. */
+      /** The suggestions for that graph, most urgent first. */
       suggestions,
       status: this.#status(),
     }
@@ -88,9 +88,10 @@ export class GraphMonitor {
         }),
       ),
       links: Array.from(shown.edges())
-        // The other direction has the same samples.
+        // Keep one direction of each edge, because both have the same samples.
         .filter(({ sourceId, targetId }) => sourceId < targetId)
-        // This node knows more of its own links than it announces.
+        // Prefer the measured edge, because this node knows more about its own links than it
+        // announces.
         .map((edge) =>
           linkOf(
             this.#deps.graph.edge(edge.sourceId, edge.targetId) ?? edge,

@@ -1,10 +1,10 @@
 /**
- * Suggestions that would make the graph of clusters more robust, for an operator. Nothing here
- * carries one out.
+ * Produces suggestions for operators on how to make the graph of clusters more robust. The
+ * suggestions are never applied automatically.
  *
- * If not all links of a cluster are known, there are no suggestions that one more link would
- * refute. Articulation points are found by Tarjan's algorithm; a search costs O(nodes + edges),
- * some milliseconds for a thousand clusters.
+ * If some links of a cluster may be unknown, no suggestion is made that an unknown link could
+ * invalidate. Articulation points are found with Tarjan's algorithm. A search costs O(nodes +
+ * edges), which is a few milliseconds for a thousand clusters.
  */
 import {
   adjacencyLists,
@@ -29,14 +29,14 @@ import {
 import { nodeUtilization } from './elements.ts'
 import type { FederationGraph } from './federation-graph.ts'
 
-/** A graph as far as this node knows it. */
+/** A graph as this node knows it, which may be incomplete. */
 export interface KnownGraph {
   readonly graph: FederationGraph
-  /** Whether no link of the node can be missing from the graph. */
+  /** Returns true if the graph is certain to contain every link of the node. */
   readonly hasAllLinks: (nodeId: string) => boolean
 }
 
-/** Urgency, benefit and cost of each kind of suggestion: the protocol's grades. */
+/** The priority, benefit and cost that the protocol assigns to each kind of suggestion. */
 const GRADES: Readonly<
   Record<
     SuggestionType,
@@ -49,7 +49,7 @@ const GRADES: Readonly<
   add_redundancy: { priority: 1, estimated_improvement: 0.5, implementation_cost: 0.4 },
 }
 
-/** Every suggestion for the graph, by priority and then in the order of names. */
+/** Returns every suggestion for the graph, sorted by priority and then by name. */
 function suggestionsFor({ graph, hasAllLinks }: KnownGraph): GraphSuggestion[] {
   const suggestions: GraphSuggestion[] = []
   const suggest = (
@@ -65,7 +65,7 @@ function suggestionsFor({ graph, hasAllLinks }: KnownGraph): GraphSuggestion[] {
     })
   }
   const nodes = [...graph.nodes()].sort((a, b) => compareCodePoints(a.nodeId, b.nodeId))
-  // Two clusters can not be joined by more than one edge.
+  // In a graph of only two clusters, neither can have more than one neighbour.
   const neighborsWanted = Math.min(2, nodes.length - 1)
   for (const node of nodes) {
     const { nodeId } = node
@@ -97,7 +97,8 @@ function suggestionsFor({ graph, hasAllLinks }: KnownGraph): GraphSuggestion[] {
     }
   }
   const ids = nodes.map(({ nodeId }) => nodeId)
-  // While links may be missing, any of them could offer another way.
+  // Report single points of failure only if all links are known, because any unknown link could
+  // provide another path.
   const splitting = ids.every(hasAllLinks) ? singlePointsOfFailure(graph, ids) : []
   for (const nodeId of splitting) {
     suggest(
@@ -122,7 +123,7 @@ function* edgesOf(
     for (const neighbor of graph.neighborsOf(id)) if (id < neighbor) yield [id, neighbor]
 }
 
-/** Utilisation of the busier direction. */
+/** Returns the utilisation of an edge's busier direction. */
 function useOf(graph: FederationGraph, a: string, b: string): number {
   return Math.max(
     graph.edge(a, b)?.currentUtilization ?? 0,
@@ -148,7 +149,7 @@ export class GraphOptimizer {
   #totalFound = 0
   #searched: { readonly graph: FederationGraph; readonly version: number } | undefined
 
-  /** @param currentGraph the graph to search; may be another one each time */
+  /** @param currentGraph Returns the graph to search, which may be a different one on each call. */
   constructor(env: Env, currentGraph: () => KnownGraph) {
     this.#env = env
     this.#currentGraph = currentGraph
@@ -164,7 +165,7 @@ export class GraphOptimizer {
     this.#cancel = undefined
   }
 
-  /** For the graph as it is now, the most urgent first. */
+  /** Returns the suggestions for the current graph, most urgent first. */
   suggestions(): readonly GraphSuggestion[] {
     const { graph } = this.#currentGraph()
     if (this.#searched?.graph !== graph || this.#searched.version !== graph.version) this.#search()
@@ -192,10 +193,7 @@ export class GraphOptimizer {
     }
   }
 
-  /**
-   * Searches again if the graph has changed. A suggestion is counted when it was not among the
-   * previous ones.
-   */
+  /** Recomputes the suggestions. Only those that were not among the previous ones are counted. */
   #search(): void {
     const { graph, hasAllLinks } = this.#currentGraph()
     this.#lastAt = this.#env.clock.wall()

@@ -1,9 +1,9 @@
 /**
- * Adds measurements to the graph: every few seconds each source is asked for its latest ones.
+ * Applies measurements to the graph. Every few seconds, each source is asked for its latest ones.
  *
- * A measurement counts once, while it is recent and certain enough. Those of an edge are smoothed
- * by the graph; health and load of a node replace their old values, each without changing the
- * other. The cost of a round grows with the number of samples.
+ * Each measurement is applied once, and only if it is recent and its confidence is high enough. The
+ * graph smooths the measurements of an edge. A node's health and load each replace their old value
+ * independently. The cost of a round grows with the number of samples.
  */
 import { BoundedQueue, type Cancel, type Env, type LogScope } from '../../../base/index.ts'
 import {
@@ -23,29 +23,37 @@ import {
 import type { EdgeSample } from './elements.ts'
 import type { FederationGraph } from './federation-graph.ts'
 
-/** Latency and jitter in ms, bandwidth in Mbps, the rest from 0 to 1. */
+/**
+ * One measurement. Latency and jitter are in milliseconds, bandwidth is in Mbps, and all other
+ * kinds range from 0 to 1.
+ */
 export interface MetricSample {
   readonly kind: MetricKind
   readonly sourceId: string
-  /** The other end of the edge; null: of the node itself, which has `health` and `utilization`. */
+  /**
+   * The other end of the edge, or null if the measurement is of the node itself. A node has the
+   * kinds `health` and `utilization`.
+   */
   readonly targetId: string | null
   readonly value: number
-  /** Monotonic. */
+  /** When the value was measured, in monotonic milliseconds. */
   readonly measuredAtMs: number
-  /** 0 to 1. */
+  /** The confidence in the value, from 0 to 1. */
   readonly confidence: number
 }
 
 /** A source of measurements. */
 export interface MetricSource {
   readonly name: string
-  /** Its present measurements; earlier ones may be among them. */
+  /**
+   * Returns the source's current measurements, which may include some that it has returned before.
+   */
   samples(): Iterable<MetricSample>
 }
 
 interface History {
   readonly samples: BoundedQueue<MetricSample>
-  /** When the latest of each kind was measured. */
+  /** The time of the latest measurement of each kind. */
   readonly latestMs: Partial<Record<MetricKind, number>>
 }
 
@@ -67,7 +75,7 @@ export interface MetricCollectorDeps {
 export class MetricCollector {
   readonly #deps: MetricCollectorDeps
   readonly #log: LogScope
-  /** By node, and by edge. */
+  /** The measurement history of each node and each edge. */
   readonly #histories = new Map<string, History>()
   readonly #refusals = zeros(SAMPLE_REFUSALS)
   readonly #failingSources = new Set<string>()
@@ -91,7 +99,7 @@ export class MetricCollector {
     this.#cancel = undefined
   }
 
-  /** One round. */
+  /** Runs one collection round. */
   collect(): void {
     this.#lastAt = this.#deps.env.clock.wall()
     for (const source of this.#deps.sources) {
@@ -100,7 +108,7 @@ export class MetricCollector {
         this.#failingSources.delete(source.name)
       } catch (error) {
         this.#errors++
-        // Logged once for each series of failures.
+        // Log only the first of a series of consecutive failures.
         if (!this.#failingSources.has(source.name))
           this.#log.warn(`Graph metrics: ${source.name} could not be read: ${errorLine(error)}`)
         this.#failingSources.add(source.name)
@@ -197,8 +205,8 @@ export class MetricCollector {
 }
 
 /**
- * An edge has one key, whichever end is named first: the graph takes its samples into both
- * directions.
+ * Returns the history key of a node or an edge. An edge has the same key in both directions,
+ * because the graph applies its samples to both.
  */
 function keyOf(sourceId: string, targetId: string | null): string {
   if (targetId === null) return sourceId

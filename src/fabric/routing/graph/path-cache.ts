@@ -1,22 +1,26 @@
 /**
- * Caches paths while they are certain to be the result of a new search.
+ * Caches paths for as long as a new search would certainly return the same result.
  *
- * A path, or that there is none, is cached under its parameters (source, target, hop limit,
- * conditions) and for one version of the graph. With the first query at another version everything
- * is dropped, since any change may make another path the best. In a graph that is measured all the
- * time this would happen always; there path-invalidation.ts decides what is dropped, and the
- * version stays. When the cache is full, the least recently used quarter is dropped.
+ * A path, or the absence of one, is cached under its parameters (source, target, hop limit and
+ * conditions) and for one version of the graph. The first query with another version clears the
+ * cache, because any change may make a different path the best one. In a graph that is measured
+ * continuously, that would happen all the time. For such a graph the version is held constant, and
+ * path-invalidation.ts decides what is dropped. When the cache is full, the least recently used
+ * quarter is dropped.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { GraphStatistics } from '../../../wire/index.ts'
 import { PATH_CACHE_ENTRIES_MAX, PATH_CACHE_TTL_MS } from './constants.ts'
 import type { CheapestPath } from './shortest-path.ts'
 
-/** In its methods, `conditions` is a text that differs for different conditions; empty for none. */
+/**
+ * The path cache. The `conditions` argument of its methods is a string that identifies the path
+ * conditions, and is empty if there are none.
+ */
 export class PathCache {
   readonly #clock: Clock
   readonly #entriesMax: number
-  /** Least recently used first. */
+  /** The cached results, with the least recently used first. */
   readonly #entries = new Map<
     string,
     { readonly found: CheapestPath | null; readonly expiresAtMs: number }
@@ -30,7 +34,9 @@ export class PathCache {
     this.#entriesMax = entriesMax
   }
 
-  /** Null: it is known that there is no path. */
+  /**
+   * Returns the cached path, null if it is known that no path exists, or undefined on a cache miss.
+   */
   get(
     source: string,
     target: string,
@@ -73,7 +79,10 @@ export class PathCache {
     })
   }
 
-  /** Drops the paths that are no longer valid; checks all of them. */
+  /**
+   * Checks every cached result, drops those for which `isOutdated` is true, and returns their
+   * number.
+   */
   drop(isOutdated: (found: CheapestPath | null) => boolean): number {
     let dropped = 0
     for (const [key, { found }] of this.#entries)
@@ -81,14 +90,14 @@ export class PathCache {
     return dropped
   }
 
-  /** Drops everything. */
+  /** Drops all cached results and returns their number. */
   clear(): number {
     const { size } = this.#entries
     this.#entries.clear()
     return size
   }
 
-  /** The rate is 0 before the first look-up. */
+  /** Returns the cache statistics. The hit rate is 0 before the first lookup. */
   statistics(): GraphStatistics['cache_statistics'] {
     return {
       hit_rate: this.#hits / Math.max(1, this.#hits + this.#misses),

@@ -4,7 +4,7 @@ import type { ArcFilter, FederationGraph } from './federation-graph.ts'
 
 export type PathConditions = Pick<ArcFilter, 'avoid' | 'firstHop'>
 
-/** Whether a path that was found without conditions meets them all the same. */
+/** Returns true if a path that was found without conditions happens to meet the given ones. */
 export function meetsConditions(
   path: readonly string[],
   { avoid, firstHop }: PathConditions,
@@ -16,8 +16,8 @@ export function meetsConditions(
 }
 
 /**
- * Text that is equal for conditions with the same effect on paths from `source`, as the graph is
- * now.
+ * Returns a cache key for the conditions. Two sets of conditions get the same key if they have the
+ * same effect on paths from `source` in the current graph.
  */
 export function conditionsKey(
   graph: Pick<FederationGraph, 'neighborsOf'>,

@@ -1,12 +1,13 @@
 /**
- * Decides which cached paths are dropped in a graph that changes a little all the time.
+ * Decides which cached paths to drop in a graph that changes slightly all the time.
  *
- * A change counts when it is significant compared with the values at the time of the search, not
- * with the previous measurement: many small steps add up. If something got worse, only the paths
- * that use it are dropped. If it got better, it may also help others: paths that cost more than it,
- * and pairs without a path. After many changes in a short time, everything is dropped.
+ * A change is compared with the values at the time of the search rather than with the previous
+ * measurement, so that many small steps add up to a significant one. If a node or edge got worse,
+ * only the paths that use it are dropped. If it got better, it may benefit other paths too, so
+ * paths that cost more than it does are also dropped, as are results without a path. After many
+ * changes in a short time, the whole cache is cleared.
  *
- * A check costs O(cached paths · hops). Insignificant changes leave cached costs wrong by that much
+ * A check costs O(cached paths · hops). An insignificant change leaves cached costs slightly wrong
  * until the path expires.
  */
 import type { Clock } from '../../../base/index.ts'
@@ -26,7 +27,9 @@ interface SignificantChange {
   readonly size: number | undefined
 }
 
-/** Undefined: no path needs a check. */
+/**
+ * Returns the significant change of an edge, or undefined if no cached path needs to be checked.
+ */
 function significantEdgeChange(
   before: EdgeState | undefined,
   after: EdgeState | undefined,
@@ -61,13 +64,13 @@ function significantNodeChange(before: NodeState, after: NodeState): Significant
 }
 
 export class PathInvalidation {
-  /** Of the paths found in the graph. */
+  /** The cache of the paths found in the graph. */
   readonly cache: PathCache
 
   readonly #clock: Clock
   /**
-   * The values at the time of the search, for everything that has changed since. At most one for
-   * each node and edge.
+   * The values at the time of the search for every node and edge that has changed since. There is
+   * at most one entry for each.
    */
   readonly #nodesAtSearch = new Map<string, NodeState>()
   readonly #edgesAtSearch = new Map<string, EdgeState>()
@@ -134,7 +137,8 @@ export class PathInvalidation {
     else this.#edgesAtSearch.set(key, significant === undefined ? (before as EdgeState) : after)
     if (significant === undefined) return
     this.#count(significant)
-    // The weight of a node is added to this: no path over the edge costs less than the edge.
+    // An improved edge can only help paths that cost more than the edge itself, because a path over
+    // it costs at least the edge's weight.
     const helpsAbove = hasWorsened(before, after) ? Number.POSITIVE_INFINITY : (after?.weight ?? 0)
     this.#invalidate((found) =>
       found === null

@@ -1,9 +1,9 @@
 /**
- * Finds paths through a federation graph, and measures the cost of searching.
+ * Finds paths through a federation graph, and measures how long the searches take.
  *
- * A search never changes the graph: it filters out what it must not use. A path found without
- * conditions answers every query whose conditions it happens to meet, so conditions cost a search
- * only where they matter.
+ * A search never modifies the graph, but filters out what it must not use. A path found without
+ * conditions answers every query whose conditions it happens to meet, so conditions cause an extra
+ * search only when they affect the result.
  */
 import type { Clock } from '../../../base/index.ts'
 import { EQUAL_COST_TOLERANCE, PATH_HOPS_DEFAULT, PATH_HOPS_MAX } from './constants.ts'
@@ -13,7 +13,7 @@ import { conditionsKey, meetsConditions, type PathConditions } from './path-cond
 import type { PathInvalidation } from './path-invalidation.ts'
 import { type CheapestPath, shortestPath } from './shortest-path.ts'
 
-/** Clusters from the source to the target, both included. */
+/** The clusters on a path, including its source and target. */
 export type Path = readonly string[]
 
 const EWMA = 0.1
@@ -23,7 +23,10 @@ export class PathRouter {
   readonly #clock: Clock
   readonly #graph: FederationGraph
   readonly #cache: PathCache
-  /** Without it, every change of the graph drops all cached paths, so that each answer is exact. */
+  /**
+   * Decides which cached paths to drop. If it is undefined, every change of the graph clears the
+   * cache, so that every answer is exact.
+   */
   readonly #invalidation: PathInvalidation | undefined
   #requests = 0
   #successes = 0
@@ -39,7 +42,10 @@ export class PathRouter {
     this.#cache = invalidation?.cache ?? new PathCache(clock)
   }
 
-  /** The cheapest path of at most `hopsMax` edges; of a node to itself, the node. */
+  /**
+   * Returns the cheapest path with at most `hopsMax` edges. The path from a node to itself consists
+   * of just that node.
+   */
   findOptimalPath(
     source: string,
     target: string,
@@ -55,8 +61,9 @@ export class PathRouter {
   }
 
   /**
-   * Up to `count` paths that share no edge: the cheapest, the cheapest without its edges, and so
-   * on, as long as they cost no more than the first.
+   * Returns up to `count` paths that share no edge. The first is the cheapest path, the second is
+   * the cheapest that avoids the first one's edges, and so on for as long as they cost no more than
+   * the first.
    */
   findEqualCostPaths(
     source: string,
@@ -94,12 +101,12 @@ export class PathRouter {
         total_requests: this.#requests,
         successful_routes: this.#successes,
         success_rate: this.#successes / Math.max(1, this.#requests),
-        /** Running mean over searches, answers from the cache left out. */
+        /** The running mean over actual searches, excluding answers from the cache. */
         average_computation_time_ms: this.#averageSearchMs,
       },
       algorithm_performance: {
         dijkstra_last_computation_ms: this.#lastSearchMs,
-        /** Always 0: Dijkstra's algorithm finds all paths. */
+        /** Always 0, because all paths are found with Dijkstra's algorithm and A* is not used. */
         astar_last_computation_ms: 0,
       },
     }
@@ -118,7 +125,7 @@ export class PathRouter {
     return this.#cachedOrFound(source, target, hopsMax, conditions, key)
   }
 
-  /** That there is no path is cached as well. */
+  /** Returns a cached result or runs a search. The absence of a path is cached too. */
   #cachedOrFound(
     source: string,
     target: string,
@@ -126,7 +133,8 @@ export class PathRouter {
     conditions: PathConditions,
     key: string,
   ): CheapestPath | undefined {
-    // The invalidation has dropped outdated paths already.
+    // With an invalidation, the version is held constant, because outdated paths have already been
+    // dropped.
     const version = this.#invalidation === undefined ? this.#graph.version : 0
     const cached = this.#cache.get(source, target, hopsMax, key, version)
     if (cached !== undefined) return cached ?? undefined
@@ -154,7 +162,7 @@ export class PathRouter {
   }
 }
 
-/** The edges of paths, in either direction. */
+/** Creates a set of the edges that paths have used, regardless of direction. */
 function createUsedEdges(): EdgeSet & { add(path: Path): void } {
   const ends = new Set<string>()
   return {
@@ -169,7 +177,10 @@ function pair(a: string, b: string): string {
   return a < b ? `${a}\0${b}` : `${b}\0${a}`
 }
 
-/** @throws RangeError below 1 */
+/**
+ * Returns the hop limit as an integer, capped at `PATH_HOPS_MAX`.
+ * @throws {RangeError} If `hopsMax` is below 1.
+ */
 function limitOf(hopsMax: number): number {
   if (!(hopsMax >= 1)) throw new RangeError('max_hops must be positive')
   return Math.min(Math.trunc(hopsMax), PATH_HOPS_MAX)

@@ -1,24 +1,26 @@
 /**
- * Shortest paths with a limit on their number of edges, exactly.
+ * Computes exact shortest paths under a limit on the number of edges.
  *
- * Dijkstra settles a node once, at its cheapest. Under a hop limit that is wrong, because the
- * cheapest way to a node may use up the hops that the rest of the way needs. Here a label is (node,
- * hops): a more expensive way to a node is kept as long as it has fewer hops than every cheaper one
- * (label setting for the resource-constrained shortest path: Joksch 1966; Desrochers, Soumis 1988).
+ * Dijkstra's algorithm settles each node once, at its lowest cost. That is wrong under a hop limit,
+ * because the cheapest path to a node may use up the hops that the rest of the path needs. Here a
+ * label is a pair (node, hops), and a more expensive path to a node is kept as long as it has fewer
+ * hops than every cheaper one (label setting for the resource-constrained shortest path: Joksch
+ * 1966; Desrochers, Soumis 1988).
  *
- * The result depends on the graph alone, not on the order in which its arcs are enumerated: the
- * frontier is ordered by (cost, node, hops), and of equal ways to a node the one found first stays.
+ * The result depends only on the graph, not on the order in which its arcs are enumerated. The
+ * frontier is ordered by (cost, node, hops), and among equal paths to a node the one found first is
+ * kept.
  */
 import { heapPop, heapPush } from '../../../base/index.ts'
 
 /**
- * Calls `visit` for every arc that leaves `node`, once per target, with its cost: finite and not
- * negative.
+ * Calls `visit` once for each target of an arc that leaves `node`. The cost that it passes must be
+ * finite and non-negative.
  */
 export type Arcs = (node: string, visit: (target: string, cost: number) => void) => void
 
 export interface CheapestPath {
-  /** From the source to the target, both included. */
+  /** The nodes on the path, including its source and target. */
   readonly path: readonly string[]
   readonly cost: number
 }
@@ -27,7 +29,7 @@ interface Label {
   readonly node: string
   readonly cost: number
   readonly hops: number
-  /** Order of creation; between labels of one node, the order in which they were found. */
+  /** The order in which the label was created. It breaks ties between labels of the same node. */
   readonly order: number
   readonly parent: Label | undefined
 }
@@ -40,11 +42,14 @@ export function shortestPath(
   hopsMax: number,
 ): CheapestPath | undefined {
   const frontier: Label[] = []
-  /** By node: the least cost of a way with at most so many hops. */
+  /** For each node, an array whose element h is the lowest cost of a path with at most h hops. */
   const leastCosts = new Map<string, Float64Array>()
   let order = 0
 
-  /** False when a way with no more hops that costs no more is known. */
+  /**
+   * Records a path to a node. Returns false if a known path is at least as good in both hops and
+   * cost.
+   */
   function improves(node: string, hops: number, cost: number): boolean {
     let costs = leastCosts.get(node)
     if (costs === undefined) {

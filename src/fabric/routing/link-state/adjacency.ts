@@ -1,4 +1,4 @@
-/** The neighbours named in an update, and which of them are believed. */
+/** Validates link-state updates and the neighbours that they list. */
 import type { LinkStateUpdate } from '../../../wire/index.ts'
 import { edgeWeight, type MeasuredMetric, UNMEASURED } from '../graph/elements.ts'
 import type { EdgeMetrics } from '../graph/federation-graph.ts'
@@ -13,7 +13,7 @@ import {
   NEIGHBORS_MAX,
 } from './constants.ts'
 
-/** One direction of a link, from the view of one node. */
+/** One direction of a link, as one node reports it. */
 export interface Adjacency {
   readonly metrics: EdgeMetrics
   readonly weight: number
@@ -22,8 +22,8 @@ export interface Adjacency {
 export type Adjacencies = ReadonlyMap<string, Adjacency>
 
 /**
- * The neighbours of an update by cluster. Invalid links are left out: the origin itself, a second
- * mention, an invalid name or number. Numbers out of range count as the nearest one in range.
+ * Returns the neighbours of an update, keyed by cluster. Links to the origin itself, duplicates,
+ * and links with an invalid name or number are omitted. Numbers that are out of range are clamped.
  */
 export function adjacenciesOf({
   origin,
@@ -40,7 +40,7 @@ export function adjacenciesOf({
 
 export type UpdateFault = 'malformed' | 'too_many_neighbors'
 
-/** Why a whole update is invalid. */
+/** Returns the reason why a whole update is invalid, or undefined if it is valid. */
 export function faultOf({
   origin,
   area,
@@ -55,7 +55,7 @@ export function faultOf({
   return neighbors.length > NEIGHBORS_MAX ? 'too_many_neighbors' : undefined
 }
 
-/** Metrics within valid bounds; undefined when one of them is no number. */
+/** Clamps metrics to their valid ranges. Returns undefined if any of them is NaN. */
 export function sensibleMetrics({
   latency_ms,
   bandwidth_mbps,
@@ -95,7 +95,7 @@ function adjacency({
     jitterMs: 0,
     priorityClass: 1,
     costFactor: 1 + cost_score * COST_FACTOR_PER_SCORE,
-    // A link that was not measured is announced with no latency.
+    // A link that was not measured is announced with a latency of 0.
     measured: latency_ms > 0 ? LATENCY_MEASURED : UNMEASURED,
   }
   return { metrics, weight: edgeWeight(metrics) }
@@ -103,7 +103,10 @@ function adjacency({
 
 const LATENCY_MEASURED: ReadonlySet<MeasuredMetric> = new Set(['latencyMs'])
 
-/** NUL separates names in the keys of views. */
+/**
+ * Returns true if a text is a valid name. NUL is forbidden because it separates names in the keys
+ * of views.
+ */
 function isName(text: string): boolean {
   return text !== '' && text.length <= NAME_LENGTH_MAX && !text.includes('\0')
 }

@@ -1,10 +1,10 @@
 /**
- * Advertises this node's links: one update for each area, at the start, at every interval, and soon
- * after a change.
+ * Advertises this node's links with one update for each area. Updates are sent at startup, at every
+ * interval, and soon after a change.
  *
- * One counter numbers the updates of all areas. It starts from the clock, so that a restarted node
- * is ahead of its remembered updates. Since all areas share it, every update has a different
- * number.
+ * The updates of all areas share one sequence counter, so every update has a different number. The
+ * counter starts from the clock, so that a restarted node is ahead of its earlier updates that
+ * other nodes still remember.
  */
 import type { Cancel, Clock, Timers } from '../../../base/index.ts'
 import {
@@ -23,7 +23,10 @@ export interface LinkStateAdvertiserDeps {
   readonly timers: Timers
   readonly areaPolicy: AreaPolicy
   readonly ports: Pick<LinkStatePorts, 'connectedPeers' | 'linkMetrics'>
-  /** Receives an update. Must not throw: otherwise one area would prevent the others. */
+  /**
+   * Floods an update. It must not throw, because a failure in one area would prevent the updates of
+   * the others.
+   */
   flood(update: LinkStateUpdate): void
 }
 
@@ -38,8 +41,8 @@ export class LinkStateAdvertiser {
   readonly #options: LinkStateAdvertiserOptions
   #sequence: number
   /**
-   * When an area was last advertised with neighbours, monotonic. Until that advertisement has
-   * expired, the area is advertised as empty.
+   * The monotonic time at which each area was last advertised with neighbours. If the area has none
+   * left, it is advertised as empty until that advertisement has expired.
    */
   readonly #lastFilledMs = new Map<Area, number>()
   #advertised = 0
@@ -53,7 +56,7 @@ export class LinkStateAdvertiser {
     this.#sequence = Math.floor(deps.clock.wall() * 1000)
   }
 
-  /** Advertises at once, and then every interval. */
+  /** Advertises immediately, and then at every interval. */
   start(): void {
     if (this.#cancelInterval !== undefined) return
     this.#cancelInterval = this.#deps.timers.every(this.#options.intervalSeconds * 1000, () =>
@@ -69,7 +72,7 @@ export class LinkStateAdvertiser {
     this.#cancelDelayed = undefined
   }
 
-  /** Builds the updates of all areas and passes them on. */
+  /** Builds the updates of all areas and floods them. */
   advertise(): void {
     this.#cancelDelayed?.()
     this.#cancelDelayed = undefined
@@ -95,7 +98,10 @@ export class LinkStateAdvertiser {
     }
   }
 
-  /** Links have changed: advertises soon, once for all changes until then. */
+  /**
+   * Schedules an advertisement because links have changed. Further changes until then are covered
+   * by the same advertisement.
+   */
   linksChanged(): void {
     if (this.#cancelInterval !== undefined && this.#cancelDelayed === undefined)
       this.#cancelDelayed = this.#deps.timers.after(CHANGE_DELAY_MS, () => this.advertise())
@@ -105,12 +111,15 @@ export class LinkStateAdvertiser {
     return this.#advertised
   }
 
-  /** Neighbouring clusters left out because there are too many, in the latest updates. */
+  /**
+   * The number of neighbouring clusters omitted from the latest updates because there were too
+   * many.
+   */
   get neighborsCut(): number {
     return this.#neighborsCut
   }
 
-  /** One entry for each foreign cluster, in order of names. */
+  /** Returns one entry for each foreign cluster, sorted by name. */
   #neighborsOf(peers: readonly Neighbor[]): LinkStateNeighbor[] {
     const clusters = new Set<string>()
     for (const peer of peers)

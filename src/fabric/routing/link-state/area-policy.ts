@@ -1,10 +1,10 @@
 /**
- * Areas: which links are announced to which nodes.
+ * Areas determine which links are announced to which nodes.
  *
  * A node belongs to some areas and accepts only their updates. Each neighbour belongs to one or
- * more areas, and is announced in those. The links of an area may be summarised into its parent
- * area, or into any area for which it has a filter, but only as far as a filter explicitly allows:
- * no filter, no export.
+ * more areas and is announced in those. The links of an area may be summarised into its parent
+ * area, or into any area for which it has a filter. Only the links that a filter explicitly allows
+ * are exported, so without a filter nothing is.
  */
 import { coversName, type NameSet, nameSet } from '../../../base/index.ts'
 import { compareCodePoints } from '../../../wire/index.ts'
@@ -13,42 +13,52 @@ import type { Neighbor } from '../neighbor.ts'
 export interface SummaryFilter {
   readonly sourceArea: string
   readonly targetArea: string
-  /** Null: all. */
+  /** The neighbours that may be exported, or null to allow all. */
   readonly allowedNeighbors: readonly string[] | null
-  /** Null: none. Overrides the allowed ones. */
+  /**
+   * The neighbours that must not be exported, or null to deny none. It takes precedence over
+   * `allowedNeighbors`.
+   */
   readonly deniedNeighbors: readonly string[] | null
 }
 
-/** As configured. */
+/** The area configuration, as the operator wrote it. */
 export interface AreaPolicyOptions {
   readonly localAreas: readonly string[]
-  /** Of neighbours without areas; null: the node's area, if it has one. */
+  /**
+   * The area of neighbours that have none assigned. If it is null, the node's own area is used, if
+   * it has one.
+   */
   readonly defaultArea: string | null
   readonly allowUnmappedNeighbors: boolean
   readonly neighborAreas: Readonly<Record<string, readonly string[]>>
   readonly areaNeighborFilters: Readonly<Record<string, readonly string[]>>
-  /** Parent by child. */
+  /** Maps each area to its parent area. */
   readonly areaHierarchy: Readonly<Record<string, string>>
   readonly summaryFilters: readonly SummaryFilter[]
 }
 
-/** An area; null is "no area". */
+/** The name of an area, or null for no area. */
 export type Area = string | null
 
 export interface AreaPolicy {
-  /** Areas whose updates are accepted; null: all, and those without an area too. */
+  /**
+   * The areas whose updates are accepted. If it is null, all updates are accepted, including those
+   * without an area.
+   */
   readonly accepted: ReadonlySet<string> | null
   accepts(area: Area): boolean
   /**
-   * Peers by the area they are announced in, summaries included; areas this node takes part in are
-   * there even when they have no peers.
+   * Groups peers by the areas in which they are announced, including summaries. The areas that this
+   * node belongs to are present even if they have no peers.
    */
   group(peers: Iterable<Neighbor>): Map<Area, Neighbor[]>
 }
 
 /**
- * @param area the area of a node that has only one; without a policy all neighbours are announced
- *   in it
+ * Creates the area policy.
+ * @param area The area of a node that has only one. If `options` is null, all neighbours are
+ *   announced in it.
  */
 export function createAreaPolicy(options: AreaPolicyOptions | null, area: Area): AreaPolicy {
   return options === null ? singleArea(area) : new SeveralAreas(options, area)
@@ -67,7 +77,7 @@ class SeveralAreas implements AreaPolicy {
   readonly accepted: ReadonlySet<string> | null
 
   readonly #options: AreaPolicyOptions
-  /** Areas this node takes part in by its own configuration. */
+  /** The areas that this node belongs to according to its configuration. */
   readonly #localAreas: ReadonlySet<string>
   readonly #defaultArea: Area
   readonly #neighborAreas: ReadonlyMap<string, readonly string[]>
@@ -110,7 +120,10 @@ class SeveralAreas implements AreaPolicy {
     return groups
   }
 
-  /** Adds links of one area to others. Only its own links: a summary is not summarised again. */
+  /**
+   * Exports the links of each area into the areas that summarise it. Only an area's own links are
+   * exported, so a summary is never summarised again.
+   */
   #addSummaries(groups: Map<Area, Neighbor[]>): void {
     const unsummarised = [...groups].map(([area, peers]) => [area, [...peers]] as const)
     for (const [source, peers] of unsummarised) {
@@ -167,7 +180,7 @@ function add(groups: Map<Area, Neighbor[]>, area: Area, peer: Neighbor): void {
   else members.push(peer)
 }
 
-/** "No area" first, then by name. */
+/** Orders areas by name, with null (no area) first. */
 export function compareAreas(a: Area, b: Area): number {
   if (a === null || b === null) return Number(a !== null) - Number(b !== null)
   return compareCodePoints(a, b)

@@ -1,45 +1,54 @@
 /**
- * Numbers of link-state routing, each with its unit and reason. What an operator may change is an
- * option; these are not.
+ * Constants for link-state routing, each with its unit and reason. They are not configurable;
+ * anything that an operator may change is an option instead.
  */
 
-/** Most views: one per origin, area and node. More are refused. */
+/**
+ * The maximum number of stored views. There is one view for each origin, area and node. Further
+ * views are refused.
+ */
 export const ENTRIES_MAX = 8_192
-/** Most clusters with views. */
+/** The maximum number of clusters with stored views. */
 export const ORIGINS_MAX = 1_024
-/** Most named areas with views; if the operator names the areas, no others are accepted anyway. */
+/**
+ * The maximum number of named areas with stored views. If the operator configures the areas, no
+ * others are accepted anyway.
+ */
 export const AREAS_MAX = 64
-/** Most nodes of one cluster whose views are kept, for each area. */
+/** The maximum number of nodes of one cluster whose views are kept for each area. */
 export const CREATORS_MAX = 256
 /**
- * Most neighbours in one update. A larger update is refused as a whole: a part of it would mean
- * that the other links are gone.
+ * The maximum number of neighbours in one update. A larger update is refused as a whole, because
+ * accepting only a part would imply that the other links are down.
  */
 export const NEIGHBORS_MAX = 1_024
-/** Most neighbours in all views together; some 20 MB. */
+/** The maximum number of neighbours in all views together, which take about 20 MB. */
 export const ADJACENCIES_MAX = 65_536
-/** Characters of a cluster or area name. */
+/** The maximum length of a cluster or area name, in characters. */
 export const NAME_LENGTH_MAX = 256
 
-/** Longest lifetime of a view, as a multiple of this node's own. */
+/** The longest lifetime of a view, as a multiple of the TTL of this node's own updates. */
 export const TTL_FACTOR_MAX = 10
 
-/** Highest latency, ms: more than a minute is a mistake. */
+/** The highest accepted latency, in milliseconds. More than a minute can only be a mistake. */
 export const LATENCY_MS_MAX = 60_000
-/** Highest bandwidth, Mbit/s: a terabit per second. */
+/** The highest accepted bandwidth, in Mbit/s. This is one terabit per second. */
 export const BANDWIDTH_MBPS_MAX = 1_000_000
 export const COST_SCORE_MAX = 1_000_000
 
-/** Assumed bandwidth of a link, if unknown, Mbit/s. */
+/** The bandwidth assumed for a link whose bandwidth is unknown, in Mbit/s. */
 export const BANDWIDTH_UNKNOWN_MBPS = 1_000
-/** How much one unit of cost adds to the cost factor of an edge: 2 ms. */
+/**
+ * How much one unit of cost score adds to an edge's cost factor. It is equivalent to 2 ms of
+ * latency.
+ */
 export const COST_FACTOR_PER_SCORE = 0.1
 
-/** Changes of the links within this time are announced together, ms. */
+/** Link changes within this many milliseconds are announced together. */
 export const CHANGE_DELAY_MS = 250
 
 /**
- * Most destinations with paths that take turns; the one not used for the longest time is dropped
- * first.
+ * The maximum number of destinations for which a rotation over several paths is tracked. The least
+ * recently used is dropped first.
  */
 export const ROTATIONS_MAX = 4_096

@@ -1,12 +1,12 @@
 /**
- * The creator of a link-state update. All nodes of a cluster announce links of that cluster, each
- * its own; the update of one must not overwrite that of another.
+ * Identifies the node that created a link-state update. Every node of a cluster announces its own
+ * links on behalf of that cluster, and one node's update must not overwrite another's.
  */
 import type { GossipMessage, LinkStateUpdate } from '../../../wire/index.ts'
 
 /**
- * The part after the node id in the message id. One counter serves all areas, so the area need not
- * be in it.
+ * Returns the part of a message id that follows the node id. It need not contain the area, because
+ * all areas share one sequence counter.
  */
 export function messageIdSuffix({
   origin,
@@ -16,7 +16,8 @@ export function messageIdSuffix({
 }
 
 /**
- * The node that created an update: the first in its path, or the one its message id begins with.
+ * Returns the node that created an update. That is the first node in the message's path, or else
+ * the node that the message id begins with.
  */
 export function creatorOf(
   message: Pick<GossipMessage, 'message_id' | 'propagation_path' | 'sender_id'>,

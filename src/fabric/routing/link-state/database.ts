@@ -1,10 +1,11 @@
 /**
- * The link-state database: the latest update of every node about the links of its cluster, until it
- * expires.
+ * The link-state database stores each node's latest update about the links of its cluster, called a
+ * view, until it expires.
  *
- * A view is stored by (origin, area, creator). Its lifetime is measured by this node's clock from
- * its arrival, so that different clocks do not shorten it; a late copy can not extend it, since it
- * is not newer. The time stamp of its creator only decides whether it is too old on arrival.
+ * A view is keyed by (origin, area, creator). Its lifetime is measured from its arrival on this
+ * node's clock, so that clock skew does not shorten it. A late copy cannot extend the lifetime,
+ * because the copy is not newer. The creator's timestamp is only used to decide whether an update
+ * is already too old when it arrives.
  */
 import type { Clock } from '../../../base/index.ts'
 import { compareCodePoints, type LinkStateUpdate } from '../../../wire/index.ts'
@@ -25,9 +26,9 @@ export interface View {
   readonly area: Area
   readonly creator: string
   readonly sequence: number
-  /** Unix seconds, by the creator's clock. */
+  /** When the view was advertised, in Unix seconds by the creator's clock. */
   readonly advertisedAt: number
-  /** Monotonic. */
+  /** When the view expires, in monotonic milliseconds. */
   readonly expiresAtMs: number
   readonly adjacencies: Adjacencies
 }
@@ -41,22 +42,25 @@ export class LinkStateDatabase {
   readonly #topology: Topology
   readonly #ttlSeconds: number
   readonly #views = new Map<string, View>()
-  /** Views of each (origin, area), of each origin, of each area. */
+  /** The number of views for each (origin, area), each origin and each area. */
   readonly #viewsOfEntry = new Tally()
   readonly #viewsOfOrigin = new Tally()
   readonly #viewsOfArea = new Tally()
   #adjacencies = 0
-  /** No view expires before this time; until then, no search is needed. */
+  /** No view expires before this time, so `purge` need not scan until then. */
   #nextExpiryMs = Number.POSITIVE_INFINITY
 
-  /** @param ttlSeconds lifetime of this node's own updates */
+  /** @param ttlSeconds The lifetime of this node's own updates. */
   constructor(clock: Clock, topology: Topology, ttlSeconds: number) {
     this.#clock = clock
     this.#topology = topology
     this.#ttlSeconds = ttlSeconds
   }
 
-  /** Stores a view of `creator`; returns why it was refused, or undefined. */
+  /**
+   * Stores an update as the view of `creator`. Returns the reason if it was refused, or undefined
+   * if it was stored.
+   */
   store(update: LinkStateUpdate, creator: string): StoreRefusal | undefined {
     const fault = faultOf(update)
     if (fault !== undefined) return fault
@@ -83,12 +87,12 @@ export class LinkStateDatabase {
     return undefined
   }
 
-  /** In any order. */
+  /** Returns all views, in no particular order. */
   all(): Iterable<View> {
     return this.#views.values()
   }
 
-  /** Drops and returns what has expired. */
+  /** Removes and returns the expired views. */
   purge(): readonly View[] {
     const now = this.#clock.monotonic()
     if (now <= this.#nextExpiryMs) return NONE
@@ -115,7 +119,7 @@ export class LinkStateDatabase {
     return [...creators].sort(compareCodePoints)
   }
 
-  /** Distinct (origin, area). */
+  /** The number of distinct (origin, area) pairs. */
   get entries(): number {
     return this.#viewsOfEntry.size
   }
@@ -124,7 +128,7 @@ export class LinkStateDatabase {
     return this.#views.size
   }
 
-  /** Named areas, in order. */
+  /** Returns the names of the areas that have views, sorted. */
   areas(): string[] {
     return [...this.#viewsOfArea.names()].sort(compareCodePoints)
   }
@@ -165,7 +169,7 @@ export class LinkStateDatabase {
   }
 }
 
-/** The area of an update; an empty name means no area. */
+/** Returns the area of an update. An empty name means no area. */
 export function areaOf({ area }: Pick<LinkStateUpdate, 'area'>): Area {
   return area === undefined || area === '' ? null : area
 }
@@ -178,7 +182,7 @@ function entryKey({ origin, area }: Pick<View, 'origin' | 'area'>): string {
   return `${origin}\0${area ?? ''}`
 }
 
-/** Counts by name; a name without a count is not kept. */
+/** Keeps a count for each name, and removes a name when its count reaches 0. */
 class Tally {
   readonly #counts = new Map<string, number>()
 
@@ -201,7 +205,10 @@ class Tally {
   }
 }
 
-/** A higher sequence number wins; of equal ones, the later time. */
+/**
+ * Returns true if an update is newer than the stored view. The higher sequence number wins, and the
+ * later timestamp breaks a tie.
+ */
 function isNewer({ advertised_at, sequence }: LinkStateUpdate, before: View): boolean {
   if (sequence !== before.sequence) return sequence > before.sequence
   return advertised_at > before.advertisedAt

@@ -1,9 +1,9 @@
 /**
- * Equal-cost multipath: several equally cheap paths to a destination that share no edge, used in
- * turn.
+ * Equal-cost multipath routing rotates over several equally cheap paths to a destination that share
+ * no edge.
  *
- * Each destination has its own rotation, so that traffic to one does not change the path to
- * another.
+ * Each destination has its own rotation, so that traffic to one destination does not change the
+ * path to another.
  */
 import type { FederationGraph } from '../graph/federation-graph.ts'
 import { conditionsKey, meetsConditions, type PathConditions } from '../graph/path-conditions.ts'
@@ -11,7 +11,7 @@ import type { Path, PathRouter } from '../graph/path-router.ts'
 import { ROTATIONS_MAX } from './constants.ts'
 
 interface Rotation {
-  /** Version of the graph; the paths are valid until it changes. */
+  /** The version of the graph for which the paths are valid. */
   readonly version: number
   readonly paths: readonly Path[]
   turn: number
@@ -24,10 +24,13 @@ export class EqualCostPaths {
   readonly #router: PathRouter
   readonly #source: string
   readonly #pathsMax: number
-  /** By hop limit, destination and conditions; found longest ago first. */
+  /**
+   * The rotations, keyed by hop limit, destination and conditions, with the least recently computed
+   * first.
+   */
   readonly #rotations = new Map<string, Rotation>()
 
-  /** @param pathsMax how many paths at most take turns; 1 is no rotation */
+  /** @param pathsMax The maximum number of paths in a rotation. A value of 1 disables rotation. */
   constructor(graph: FederationGraph, router: PathRouter, source: string, pathsMax: number) {
     this.#graph = graph
     this.#router = router
@@ -36,8 +39,8 @@ export class EqualCostPaths {
   }
 
   /**
-   * The next path in the rotation among those that meet the conditions; `takesTurn` advances the
-   * rotation.
+   * Returns the next path in the rotation among those that meet the conditions. The rotation
+   * advances only if `takesTurn` is true.
    */
   next(
     target: string,

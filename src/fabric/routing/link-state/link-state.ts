@@ -1,17 +1,18 @@
 /**
- * Link-state routing: every node advertises its links to all others, and each computes paths over
- * the whole graph.
+ * In link-state routing, every node advertises its links to all other nodes, and each node computes
+ * paths over the whole graph.
  *
- *     const linkState = new LinkState({ env, ports }, { nodeId, clusterId, mode: 'prefer', ... })
+ *     const linkState = new LinkState({ env, ports },
+ *       { nodeId, clusterId, mode: 'prefer', ... })
  *     linkState.start()
- *     // gossip: receive; links: linksChanged; the planner: findPath
+ *     // gossip calls receive, link events call linksChanged, the planner calls findPath
  *
- * database.ts stores the updates of each node, topology.ts the resulting graph, area-policy.ts
- * decides who gets which links, advertiser.ts advertises this node's own, and equal-cost-paths.ts
- * selects one of several equal paths.
+ * database.ts stores each node's updates, and topology.ts builds the graph from them.
+ * area-policy.ts decides which links are announced in which areas, advertiser.ts advertises this
+ * node's own links, and equal-cost-paths.ts selects one of several equally cheap paths.
  *
- * An update is believed if it is plausible: its sender must be a known node, only nodes of a
- * cluster may announce its links, and the numbers must be valid.
+ * An update is accepted if it is plausible: its sender must be a known node, a cluster's links may
+ * be announced only by that cluster's nodes, and the numbers must be valid.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import {
@@ -37,30 +38,30 @@ import { Topology } from './topology.ts'
 
 export type LinkStateMode = 'prefer' | 'only'
 
-/** Why an update changed nothing. */
+/** The reason why an update was not applied. */
 export type LinkStateRefusal =
   | StoreRefusal
-  /** Of an area this node does not take part in. */
+  /** The update belongs to an area that this node is not part of. */
   | 'area'
-  /** Passed on by an unknown node. */
+  /** The update was forwarded by an unknown node. */
   | 'unknown_sender'
-  /** An own update that came back. */
+  /** The update is one of this node's own that came back. */
   | 'own_echo'
   /**
-   * Its creator belongs to another cluster than the one it speaks for, or claims to speak for this
-   * node's cluster without belonging to it.
+   * The update's creator does not belong to the cluster that the update describes, or the update
+   * describes this node's cluster but came from outside it.
    */
   | 'foreign_creator'
 
-/** The way the update came. */
+/** Where an update came from. */
 export interface UpdateSource {
-  /** The node that passed it on. */
+  /** The node that forwarded the update. */
   readonly senderId: string
-  /** The node that made it; see `creatorOf`. */
+  /** The node that created the update. See `creatorOf`. */
   readonly creatorId: string
 }
 
-/** As it is shown to operators. */
+/** The link-state status that is shown to operators. */
 export interface LinkStateStatus {
   readonly mode: LinkStateMode
   readonly area: Area
@@ -72,7 +73,7 @@ export interface LinkStateStatus {
     readonly denied_neighbors: readonly string[] | null
   }[]
   readonly allowed_areas: readonly string[] | null
-  /** Distinct (origin, area). */
+  /** The number of distinct (origin, area) pairs. */
   readonly entries: number
   readonly entry_areas: readonly string[]
   readonly area_mismatch_rejects: number
@@ -80,7 +81,10 @@ export interface LinkStateStatus {
     readonly updates_received: number
     readonly updates_applied: number
     readonly updates_rejected: number
-    /** Updates of other areas; not counted as received. */
+    /**
+     * The number of updates that belonged to other areas. They are not included in
+     * `updates_received`.
+     */
     readonly updates_filtered: number
     readonly entries_expired: number
   }
@@ -97,14 +101,14 @@ export interface LinkStateOptions {
   readonly mode: LinkStateMode
   readonly ttlSeconds: number
   readonly announceIntervalSeconds: number
-  /** How many equally cheap paths take turns; 1: no rotation. */
+  /** The maximum number of equally cheap paths to rotate over. A value of 1 disables rotation. */
   readonly ecmpPaths: number
   readonly area: Area
   readonly areaPolicy: AreaPolicyOptions | null
 }
 
 export class LinkState {
-  /** The map of all clusters, from their updates. */
+  /** The graph of all clusters, built from their updates. */
   readonly map: RoutedGraph
 
   mode: LinkStateMode
@@ -149,20 +153,20 @@ export class LinkState {
     )
   }
 
-  /** Clusters to which no path is known. */
+  /** Returns those of the `destinations` to which no path is known. */
   unreachable(destinations: Iterable<string>, hopsMax: number): readonly string[] {
     return [...destinations].filter(
       (destination) => this.findPath(destination, hopsMax, {}, false) === undefined,
     )
   }
 
-  /** Grows with every change that may make another path the best. */
+  /** A counter that increases whenever a change could make a different path the best one. */
   get version(): number {
     this.#purge()
     return this.#graph.version
   }
 
-  /** Advertises the own links now, and then at every interval. */
+  /** Advertises this node's links immediately, and then at every interval. */
   start(): void {
     this.#advertiser.start()
   }
@@ -171,12 +175,15 @@ export class LinkState {
     this.#advertiser.stop()
   }
 
-  /** A link to another node was made or lost: advertises soon. */
+  /** Schedules an advertisement because a link to another node was established or lost. */
   linksChanged(): void {
     this.#advertiser.linksChanged()
   }
 
-  /** Receives an update from gossip; returns why it was refused, or undefined when it was new. */
+  /**
+   * Handles an update from gossip. Returns the reason if it was refused, or undefined if it was
+   * applied.
+   */
   receive(update: LinkStateUpdate, source: UpdateSource): LinkStateRefusal | undefined {
     this.#purge()
     if (!this.#areaPolicy.accepts(areaOf(update))) return this.#refuse('area', update, source)
@@ -192,7 +199,10 @@ export class LinkState {
     return undefined
   }
 
-  /** The cheapest path from the own cluster; of several equal ones, the one whose turn it is. */
+  /**
+   * Returns the cheapest path from this node's cluster. If several are equally cheap, it returns
+   * the next one in the rotation.
+   */
   findPath(
     target: string,
     hopsMax: number,
@@ -203,14 +213,14 @@ export class LinkState {
     return this.#paths.next(target, hopsMax, conditions, takesTurn)
   }
 
-  /** Other nodes of the own cluster that report a link to `clusterId`. */
+  /** Returns the other nodes of this cluster that report a link to `clusterId`. */
   siblingsLinkedTo(clusterId: string): readonly string[] {
     return this.#database
       .reportersOf(this.#options.clusterId, clusterId)
       .filter((creator) => creator !== this.#options.nodeId)
   }
 
-  /** As it is shown to operators. */
+  /** Returns the status that is shown to operators. */
   status(): LinkStateStatus {
     return {
       mode: this.mode,
@@ -236,7 +246,7 @@ export class LinkState {
     }
   }
 
-  /** What each node reports of the links of its cluster. */
+  /** Returns what each node has reported about the links of its cluster. */
   entries(): LinkStateEntry[] {
     this.#purge()
     return Array.from(this.#database.all(), (view) => ({
@@ -252,7 +262,7 @@ export class LinkState {
     }))
   }
 
-  /** The link-state part of a trace of path-vector routes. */
+  /** Returns the link-state information that is included in a trace of path-vector routes. */
   hint(): Pick<LinkStateStatus, 'mode' | 'area' | 'allowed_areas' | 'area_mismatch_rejects'> {
     return {
       mode: this.mode,
@@ -268,7 +278,7 @@ export class LinkState {
       announced_total: this.#advertiser.advertisedTotal,
       neighbors_cut: this.#advertiser.neighborsCut,
       refusals: { ...this.#refusals },
-      /** Nodes and edges the graph had no room for. */
+      /** The number of nodes and edges refused because the graph was full. */
       graph_refused_total: this.#graph.refusedTotal,
       graph_version: this.#graph.version,
       paths: this.#router.statistics(),
@@ -304,8 +314,8 @@ export class LinkState {
   ): LinkStateRefusal | undefined {
     if (this.#ports.clusterOf(senderId) === undefined) return 'unknown_sender'
     if (creatorId === this.#options.nodeId) return 'own_echo'
-    // The creator is known only from the sender: for the own cluster, only its own nodes are
-    // believed.
+    // Only the sender vouches for the creator's identity. Updates about this node's cluster are
+    // therefore accepted only from nodes of this cluster.
     if (
       origin === this.#options.clusterId &&
       this.#ports.clusterOf(senderId) !== this.#options.clusterId

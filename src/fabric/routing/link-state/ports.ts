@@ -3,16 +3,19 @@ import type { LinkStateUpdate } from '../../../wire/index.ts'
 import type { LinkMetrics, Neighbor } from '../neighbor.ts'
 
 export interface LinkStatePorts {
-  /** The known cluster of a node. */
+  /** Returns a node's cluster, or undefined if it is unknown. */
   clusterOf(nodeId: string): string | undefined
-  /** Linked nodes. */
+  /** Returns the linked nodes. */
   connectedPeers(): Iterable<Neighbor>
-  /** Measured or configured; undefined when nothing is known. */
+  /**
+   * Returns the measured or configured metrics of the link to a cluster, or undefined if there are
+   * none.
+   */
   linkMetrics(clusterId: string): LinkMetrics | undefined
   /**
-   * Gossips an update of this node.
-   * @param messageIdSuffix the part after `<node id>:` in the message id; different for every
-   *   update, whatever its area
+   * Gossips one of this node's updates.
+   * @param messageIdSuffix The part of the message id after `<node id>:`. It is unique for every
+   *   update, across all areas.
    */
   send(update: LinkStateUpdate, messageIdSuffix: string): void
 }

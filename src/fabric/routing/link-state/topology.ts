@@ -1,9 +1,10 @@
 /**
- * The graph that results from all views.
+ * Builds the graph from all link-state views.
  *
- * There is an edge between two clusters while any node of either reports one: one report is enough,
- * and a cluster has the links of all its nodes. Each direction costs what its own end reports (the
- * best value of its nodes), or what the other end reports if its own does not.
+ * Two clusters have an edge as long as any node of either cluster reports a link. One report is
+ * enough, and a cluster has the links of all its nodes. Each direction uses the best metrics
+ * reported by the nodes of its source cluster, or those of the other cluster if the source reports
+ * none.
  */
 import { FederationGraph } from '../graph/federation-graph.ts'
 import type { Adjacencies, Adjacency } from './adjacency.ts'
@@ -11,12 +12,12 @@ import type { Adjacencies, Adjacency } from './adjacency.ts'
 export class Topology {
   readonly graph = new FederationGraph()
 
-  /** By origin and neighbour: the report of each view. */
+  /** The reported links, keyed by origin, then neighbour, then view. */
   readonly #reports = new Map<string, Map<string, Map<string, Adjacency>>>()
   /** How many views each cluster has. */
   readonly #viewsOf = new Map<string, number>()
 
-  /** Replaces the links of view `key` of `origin`. */
+  /** Replaces the links that the view `key` reports for the cluster `origin`. */
   replace(
     key: string,
     origin: string,
@@ -45,7 +46,10 @@ export class Topology {
     return this.#reportsOf(origin, neighbor)?.keys() ?? []
   }
 
-  /** Whether the cluster has advertised its links; otherwise it is only mentioned by others. */
+  /**
+   * Returns true if the cluster has advertised its own links, as opposed to only being mentioned by
+   * other clusters.
+   */
   hasAdvertised(clusterId: string): boolean {
     return this.#viewsOf.has(clusterId)
   }

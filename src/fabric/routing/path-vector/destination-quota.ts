@@ -1,10 +1,11 @@
 /**
  * Limits how many new destinations each advertiser may add to a table of bounded size.
  *
- * An advertiser may introduce as many destinations as are still free (a dynamic threshold:
- * Choudhury and Hahne, IEEE/ACM ToN 6(2), 1998). Alone it gets half of the table, the next one half
- * of the rest, and there is always room for one that has introduced few. So a flood of invented
- * destinations stops by itself, and takes nothing from others.
+ * An advertiser may introduce destinations only while its own count is below the number of free
+ * slots (a dynamic threshold: Choudhury and Hahne, IEEE/ACM ToN 6(2), 1998). A single advertiser
+ * can fill half of the table, the next one half of the rest, and an advertiser that has introduced
+ * few always finds room. A flood of invented destinations therefore stops by itself and does not
+ * displace those of other advertisers.
  */
 export class DestinationQuota {
   readonly #capacity: number
@@ -33,7 +34,10 @@ export class DestinationQuota {
     this.#used--
   }
 
-  /** The destination stays, although the advertiser that introduced it no longer offers it. */
+  /**
+   * Charges a destination to another advertiser, because the one that introduced it no longer
+   * offers it.
+   */
   transfer(from: string, to: string): void {
     this.#change(from, -1)
     this.#change(to, 1)

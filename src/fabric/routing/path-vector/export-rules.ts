@@ -1,4 +1,4 @@
-/** Which of the own routes a neighbouring cluster gets. */
+/** Decides which of this node's routes are announced to a neighbouring cluster. */
 import {
   fullPolicyRefusal,
   type PolicyDirectory,
@@ -8,19 +8,20 @@ import {
 } from './route-policy.ts'
 
 export interface ExportRules {
-  /** For all neighbours; null = all routes. */
+  /** The export policy for all neighbours, or null to export all routes. */
   readonly policy: RoutePolicy | null
-  /** For single neighbours; null = no further rule. */
+  /** The export policies for individual neighbours, or null if there are none. */
   readonly neighborPolicies: PolicyDirectory | null
 }
 
 /**
- * `on_path`: split horizon. The neighbour has announced the route itself, or the route leads
- * through it, which would be a loop.
+ * The reason why a route is not exported. `on_path` is the split-horizon rule: the neighbour
+ * announced the route itself or the route leads through it, so exporting the route would create a
+ * loop.
  */
 export type ExportRefusal = 'on_path' | 'export_policy' | 'export_neighbor_policy'
 
-/** The part that is the same for all neighbours. */
+/** Applies the export policy that is the same for all neighbours. */
 export function exportPolicyRefusal(
   { policy }: ExportRules,
   subject: PolicySubject,
@@ -30,7 +31,10 @@ export function exportPolicyRefusal(
     : undefined
 }
 
-/** @param path of the route, the local cluster first */
+/**
+ * Applies the export rules that are specific to one neighbour.
+ * @param path The route's path, starting with the local cluster.
+ */
 export function exportRefusal(
   rules: ExportRules,
   subject: PolicySubject,

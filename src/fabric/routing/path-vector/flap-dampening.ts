@@ -1,21 +1,24 @@
 /**
- * Protection against unstable routes: hold-down (a route that was just lost is not accepted again
- * at once) and flap dampening (one that is lost often is not accepted for a while; after RFC 2439,
- * with a plain count in place of a decaying penalty).
+ * Protects against unstable routes in two ways. Hold-down keeps a route that was just lost from
+ * being accepted again immediately. Flap dampening keeps a route that is lost often from being
+ * accepted for a while. It follows RFC 2439, with a plain count instead of a decaying penalty.
  *
- * Both are kept per destination and advertiser. The number of pairs is limited; beyond it, the
- * advertiser with the most pairs loses its oldest, so that no cluster can displace the entries of
- * others.
+ * Both are tracked for each pair of destination and advertiser. The number of pairs is limited. At
+ * the limit, the advertiser with the most pairs loses its oldest one, so that no cluster can
+ * displace the entries of others.
  */
 import { STABILITY_PAIRS_MAX } from './constants.ts'
 
-/** All off by default. */
+/** The settings for hold-down and flap dampening. Both are disabled by default. */
 export interface RouteStability {
   readonly holdDownSeconds: number
-  /** Number of losses after which a route is unstable; 0 = off. */
+  /**
+   * The number of losses after which a route counts as unstable. A value of 0 disables dampening.
+   */
   readonly flapThreshold: number
   /**
-   * Losses further apart do not add up, and an unstable route is refused for this long; 0 = off.
+   * How long an unstable route is refused. Losses that are further apart than this do not add up. A
+   * value of 0 disables dampening.
    */
   readonly suppressionWindowSeconds: number
 }
@@ -44,10 +47,13 @@ interface Pair {
 export class FlapDampening {
   readonly #pairsMax: number
   #stability: RouteStability
-  /** By advertiser and destination; for each advertiser, the least recently changed comes first. */
+  /**
+   * The pairs, keyed by advertiser and then destination. For each advertiser, the least recently
+   * changed pair comes first.
+   */
   readonly #byAdvertiser = new Map<string, Map<string, Pair>>()
   #size = 0
-  /** Pairs dropped early because the table was full. */
+  /** The number of pairs dropped early because the table was full. */
   #evicted = 0
 
   constructor(stability: RouteStability, pairsMax = STABILITY_PAIRS_MAX) {
@@ -55,7 +61,7 @@ export class FlapDampening {
     this.#stability = stability
   }
 
-  /** Why an announcement is not accepted now. */
+  /** Returns the protection that currently blocks an announcement, or undefined if none does. */
   blockedBy(
     destination: string,
     advertiser: string,
@@ -80,9 +86,9 @@ export class FlapDampening {
   }
 
   /**
-   * A route was lost.
-   * @param hold false when it merely expired.
-   * @returns the protections that this started
+   * Records the loss of a route.
+   * @param hold Whether hold-down applies. It is false if the route merely expired.
+   * @returns The protection that this loss triggered, if any.
    */
   routeLost(
     destination: string,
@@ -109,12 +115,12 @@ export class FlapDampening {
     return holds ? 'hold_down' : undefined
   }
 
-  /** Applies to routes that are lost from now on. */
+  /** Changes the settings. They apply to routes that are lost from now on. */
   configure(stability: RouteStability): void {
     this.#stability = stability
   }
 
-  /** Drops pairs that have no effect any more. */
+  /** Drops the pairs that no longer have any effect. */
   sweep(nowMs: number): void {
     const windowMs = this.#stability.suppressionWindowSeconds * 1000
     for (const [advertiser, pairs] of this.#byAdvertiser) {
@@ -169,7 +175,7 @@ export class FlapDampening {
     return pair
   }
 
-  /** A suppression that has ended leaves nothing behind. */
+  /** Resets the flap count once a pair's suppression has ended. */
   #endSuppression(pair: Pair, nowMs: number): void {
     if (pair.suppressedUntilMs === 0 || nowMs < pair.suppressedUntilMs) return
     pair.suppressedUntilMs = 0

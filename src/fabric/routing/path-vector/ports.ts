@@ -12,34 +12,45 @@ export function isWithdrawal(message: RouteMessage): message is RouteWithdrawal 
 /** The neighbours of this node, in other clusters and in its own. */
 export interface RouteNeighbors {
   /**
-   * Undefined while the node's cluster is not known yet; its route messages are ignored until then.
+   * Returns a node's cluster, or undefined if it is not known yet. Until it is known, the node's
+   * route messages are ignored.
    */
   clusterOf(nodeId: string): string | undefined
   connectedPeers(): readonly Neighbor[]
-  /** Measured now; undefined when nothing is known of the links to that cluster. */
+  /** Returns the current measurements of the links to a cluster, or undefined if there are none. */
   linkMetrics(clusterId: string): LinkMetrics | undefined
   /**
-   * Whether a node follows the rules of `routes/1`: it announces one route to each destination, so
-   * that a new one replaces the old one, and nodes of one cluster share their routes. For other
-   * nodes, routes along different paths exist side by side until they expire.
+   * Returns true if a node follows the rules of `routes/1`. Such a node announces one route for
+   * each destination, so a new route replaces the old one, and it shares routes with the other
+   * nodes of its cluster. For nodes without the extension, routes along different paths coexist
+   * until they expire.
    */
   has(nodeId: string, extension: 'routes/1'): boolean
-  /** Whether routes are announced to a linked node; absent: to all. */
+  /**
+   * Returns true if routes are announced to a linked node. If the method is absent, they are
+   * announced to all.
+   */
   isAdvertisedTo?(nodeId: string): boolean
 }
 
 export interface RouteTransmitter {
   /**
-   * Sends one message to these directly connected nodes, soon (within a second). They must not pass
-   * it on: each announces its own routes.
+   * Sends a message to the given directly connected nodes within a second. They must not forward
+   * it, because each node announces its own routes.
    */
   send(message: RouteMessage, targets: readonly string[]): void
 }
 
 export interface RouteSecurity {
-  /** The same message with signature and key. Without this, messages are sent unsigned. */
+  /**
+   * Returns the message with a signature and public key added. If the method is absent, messages
+   * are sent unsigned.
+   */
   sign?<M extends RouteMessage>(message: M): M
-  /** `ok`, or why the message is not believed. Also decides about unsigned messages. */
+  /**
+   * Returns `ok`, or the reason why the message is not trusted. It also decides whether unsigned
+   * messages are accepted.
+   */
   verify(message: RouteMessage): string
 }
 
@@ -52,8 +63,8 @@ export type RouteChangeReason =
   | 'policy'
 
 /**
- * The best route to a destination has changed or disappeared. A refresh of the same route is no
- * change.
+ * Reports that the best route to a destination has appeared, changed or disappeared. A refresh of
+ * the same route does not count as a change.
  */
 export interface RouteChange {
   readonly kind: 'gained' | 'changed' | 'lost'

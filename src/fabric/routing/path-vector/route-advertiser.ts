@@ -1,19 +1,19 @@
 /**
- * Advertises routes: which neighbour has which of our routes, and what it gets when they change
- * (the Adj-RIB-Out of BGP, RFC 4271 §3.2).
+ * Advertises routes. It tracks which neighbour has which of this node's routes, and decides what to
+ * send when they change (BGP's Adj-RIB-Out, RFC 4271 §3.2).
  *
- * Neighbouring clusters get only the best route to each destination. A neighbour that is on the
- * path gets none (split horizon). If it has an older route of ours, that one is withdrawn, since it
- * would otherwise keep using a path that no longer exists. All others get a withdrawal only when no
- * route is left. Changes within one turn of the event loop are sent once, with their state at the
- * end.
+ * Neighbouring clusters are sent only the best route to each destination. A neighbour that is on
+ * the route's path is sent none (split horizon). If that neighbour holds an older route from this
+ * node, the older route is withdrawn, because the neighbour would otherwise keep using a path that
+ * no longer exists. All other neighbours are sent a withdrawal only when no route is left. Changes
+ * within one turn of the event loop are combined, and only the final state is sent.
  *
- * Nodes of the own cluster get the best route *over a link of this node* (as iBGP does, with
- * best-external, RFC 4271 §9.2.2 and draft-ietf-idr-best-external): an ordinary announcement whose
- * advertiser is the own cluster, the same one that other clusters get. Routes learned in this way
- * are never passed on inside the cluster, so none can go round there. All nodes of the cluster rank
- * routes alike, so no two of them send traffic to each other. Nodes of other implementations ignore
- * route messages from their own cluster.
+ * The other nodes of this cluster are sent the best route *over one of this node's own links*, like
+ * iBGP with best-external (RFC 4271 §9.2.2 and draft-ietf-idr-best-external). That is an ordinary
+ * announcement whose advertiser is this cluster, just like those sent to other clusters. Routes
+ * learned this way are never forwarded within the cluster, so they cannot loop there. All nodes of
+ * the cluster rank routes the same way, so two of them never send traffic back and forth. Nodes of
+ * other implementations ignore route messages from their own cluster.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../../wire/index.ts'
@@ -29,7 +29,10 @@ import { type Route, remainingTtlSeconds, samePath } from './route.ts'
 import type { PolicySubject } from './route-policy.ts'
 import type { RouteTable } from './route-table.ts'
 
-/** What can be advertised: a route of the table, or the own cluster. */
+/**
+ * A route that can be advertised: either a route from the table or the route to this node's own
+ * cluster.
+ */
 type AdvertisedRoute = Pick<Route, 'metrics' | 'path' | 'receivedMs' | 'tags' | 'ttlSeconds'>
 
 export interface RouteAdvertiserDeps {
@@ -50,22 +53,22 @@ export interface RouteAdvertiserOptions {
 
 export type OwnOutcome = 'sent' | 'no_neighbor' | ExportRefusal
 
-/** The routes of ours to one destination that other nodes have. */
+/** What this node has advertised to other nodes about one destination. */
 interface Advertised {
-  /** What neighbouring clusters have. */
+  /** The route last advertised to neighbouring clusters. */
   route: AdvertisedRoute | undefined
   routeSentMs: number
-  /** The clusters that have it. */
+  /** The clusters that hold `route`. */
   readonly clusters: Set<string>
-  /** What the other nodes of the own cluster have. */
+  /** The route last advertised to the other nodes of this cluster. */
   shared: AdvertisedRoute | undefined
   sharedSentMs: number
 }
 
 interface Audience {
-  /** Linked nodes of each neighbouring cluster. */
+  /** The linked nodes of each neighbouring cluster. */
   readonly clusters: ReadonlyMap<string, readonly string[]>
-  /** Linked nodes of the own cluster. */
+  /** The linked nodes of this cluster. */
   readonly siblings: readonly string[]
 }
 
@@ -76,26 +79,36 @@ export class RouteAdvertiser {
   readonly #nodeId: string
   readonly #clusterId: string
   #rules: ExportRules
-  /** The route to the own cluster; undefined before the start and after its withdrawal. */
+  /**
+   * The route to this node's own cluster. It is undefined before the start and after its
+   * withdrawal.
+   */
   #ownRoute: AdvertisedRoute | undefined
-  /** By destination. */
+  /** What has been advertised, keyed by destination. */
   readonly #advertised = new Map<string, Advertised>()
   /** Destinations whose routes have changed in this turn. */
   readonly #pending = new Set<string>()
-  /** Destinations that an operator has withdrawn: nobody gets a route of ours to them. */
+  /**
+   * The destinations that an operator has withdrawn. No route to them is advertised to any node.
+   */
   readonly #withdrawn = new Set<string>()
-  /** Destinations whose refresh came too early after the last one. */
+  /**
+   * The destinations whose refresh was postponed because it came too soon after the previous one.
+   */
   readonly #delayed = new Set<string>()
-  /** Nodes that must get the routes that others have already. */
+  /** The nodes that still have to be sent the routes that other nodes already have. */
   readonly #newPeers = new Set<string>()
-  /** Not only the routes, but also the receivers may have changed. */
+  /**
+   * True if the set of receivers may have changed, so that even unchanged routes must be
+   * reconsidered.
+   */
   #haveReceiversChanged = false
   #cancelFlush: Cancel | undefined
   #isStopped = false
   readonly #counters = {
     announcements_sent: 0,
     withdrawals_sent: 0,
-    /** One for each node that a message was sent to. */
+    /** The number of copies sent, counting one for each node that a message went to. */
     copies_sent: 0,
     publish_failures: 0,
   }
@@ -107,7 +120,10 @@ export class RouteAdvertiser {
     this.#rules = rules
   }
 
-  /** The routes to a destination have changed; the result is advertised at the end of this turn. */
+  /**
+   * Reports that the routes to a destination have changed. The result is advertised at the end of
+   * the current turn.
+   */
   routeChanged(destination: string): void {
     if (this.#isStopped) return
     this.#pending.add(destination)
@@ -115,7 +131,7 @@ export class RouteAdvertiser {
   }
 
   /**
-   * Advertises refreshes that were delayed because they came too often; call this about once a
+   * Advertises the refreshes that were postponed because they came too often. Call it about once a
    * second.
    */
   flushDelayed(): void {
@@ -123,15 +139,15 @@ export class RouteAdvertiser {
     this.#delayed.clear()
   }
 
-  /** A node was linked: it gets all relevant routes. */
+  /** Sends all relevant routes to a newly linked node. */
   peerConnected(nodeId: string): void {
     this.#newPeers.add(nodeId)
     this.#reviseAll(this.#deps.neighbors.clusterOf(nodeId) !== this.#clusterId)
   }
 
   /**
-   * Takes a route back from all that have it, and announces none until {@link restore} or
-   * {@link announceAgain}.
+   * Withdraws the route to a destination from all nodes that have it. No route to that destination
+   * is announced until {@link restore} or {@link announceAgain} is called.
    */
   withdraw(destination: string): void {
     this.#withdrawn.add(destination)
@@ -139,7 +155,7 @@ export class RouteAdvertiser {
     this.routeChanged(destination)
   }
 
-  /** Ends {@link withdraw} for one destination. */
+  /** Undoes {@link withdraw} for one destination. */
   restore(destination: string): void {
     this.#withdrawn.delete(destination)
     this.#haveReceiversChanged = true
@@ -150,24 +166,30 @@ export class RouteAdvertiser {
     return this.#withdrawn
   }
 
-  /** Neighbouring clusters that have a route of ours. */
+  /** Returns the neighbouring clusters that hold this node's route to a destination. */
   receiversOf(destination: string): readonly string[] {
     return [...(this.#advertised.get(destination)?.clusters ?? [])]
   }
 
-  /** Announces all routes again, also those that were withdrawn, to all that may have them. */
+  /** Announces all routes again, including withdrawn ones, to every node that may receive them. */
   announceAgain(): void {
     this.#withdrawn.clear()
     for (const { nodeId } of this.#deps.neighbors.connectedPeers()) this.#newPeers.add(nodeId)
     this.#reviseAll(true)
   }
 
-  /** The last link to a cluster is gone, so its routes from here are too. */
+  /**
+   * Forgets what was advertised to a cluster. Its last link has ended, so it no longer holds this
+   * node's routes.
+   */
   neighborLost(clusterId: string): void {
     for (const { clusters } of this.#advertised.values()) clusters.delete(clusterId)
   }
 
-  /** Advertises the own cluster, at once. `sent` when at least one neighbour gets it. */
+  /**
+   * Advertises this node's own cluster immediately. Returns `sent` if at least one neighbour
+   * receives the route.
+   */
   advertiseOwn(tags: readonly string[], ttlSeconds: number, metrics: RouteMetrics): OwnOutcome {
     const destination = this.#clusterId
     const receivedMs = this.#deps.env.clock.monotonic()
@@ -184,7 +206,7 @@ export class RouteAdvertiser {
     return refusals.includes(undefined) ? 'sent' : (refusals[0] ?? 'no_neighbor')
   }
 
-  /** Withdraws the own cluster, at once. */
+  /** Withdraws the route to this node's own cluster immediately. */
   withdrawOwn(): void {
     this.#ownRoute = undefined
     this.#update(this.#clusterId, this.#audience())
@@ -211,8 +233,9 @@ export class RouteAdvertiser {
   }
 
   /**
-   * @param withOwn false for changes that concern only nodes of the own cluster: they do not get
-   *   the own cluster's route
+   * Schedules a review of what is advertised for every destination.
+   * @param withOwn Whether to include the route to this cluster. Pass false for changes that
+   *   concern only nodes of this cluster, because they are not sent that route.
    */
   #reviseAll(withOwn: boolean): void {
     this.#haveReceiversChanged = true
@@ -270,7 +293,7 @@ export class RouteAdvertiser {
 
   /**
    * Sends the messages that bring other nodes up to date about one destination. Returns the number
-   * of messages.
+   * of messages sent.
    */
   #update(destination: string, { clusters, siblings }: Audience): number {
     const isOwn = destination === this.#clusterId
@@ -314,7 +337,7 @@ export class RouteAdvertiser {
     return this.#messagesSent() - sentBefore
   }
 
-  /** The neighbouring clusters that may have the route. */
+  /** Returns the neighbouring clusters to which the route may be exported. */
   #receivers(
     destination: string,
     route: AdvertisedRoute | undefined,
@@ -331,8 +354,8 @@ export class RouteAdvertiser {
   }
 
   /**
-   * Nodes of these clusters that need the route: all, if it is new to their cluster, or those that
-   * were just linked.
+   * Returns the nodes of the receiving clusters that need the route. If the route is new to a
+   * cluster, all of its nodes need it. Otherwise only the newly linked nodes do.
    */
   #targets(
     state: Advertised,
@@ -350,7 +373,9 @@ export class RouteAdvertiser {
     return targets
   }
 
-  /** Withdraws the route from clusters that have one of ours, and may not have the new one. */
+  /**
+   * Withdraws the previous route from the clusters that hold it but may not receive the new one.
+   */
   #withdrawFromOthers(
     destination: string,
     state: Advertised,
@@ -366,7 +391,7 @@ export class RouteAdvertiser {
     this.#withdraw(destination, state.route, targets)
   }
 
-  /** Whether a route differs from the advertised one and must be sent now. */
+  /** Returns true if a route differs from the advertised one and must be sent now. */
   #isDue(
     destination: string,
     route: AdvertisedRoute | undefined,

@@ -1,4 +1,4 @@
-/** Whether a route message is valid by itself: tests that need no table. */
+/** Validates route messages with the checks that do not need the route table. */
 import type { RouteAnnouncement, RouteWithdrawal } from '../../../wire/index.ts'
 import {
   CLOCK_SKEW_MAX_SECONDS,
@@ -16,27 +16,27 @@ export type RouteRefusal =
   | 'advertiser_mismatch'
   | 'destination_mismatch'
   | 'loop'
-  /** A name on the path is empty. */
+  /** A cluster name on the path is empty. */
   | 'malformed'
-  /** Too many hops, tags or characters. */
+  /** The route has too many hops, tags or characters. */
   | 'oversized'
   | 'hold_down'
   | 'suppressed'
   | 'invalid_metrics'
   | 'policy_metrics'
   | 'stale'
-  /** There are better routes from others, and this advertiser has no reserved place. */
+  /** Other advertisers offer better routes, and this advertiser has no reserved slot. */
   | 'crowded_out'
-  /** A new destination, and its advertiser has introduced its share of them. */
+  /** The destination is new, and its advertiser has used up its quota of destinations. */
   | 'table_full'
   | 'unauthorized'
   | 'signature'
   | 'neighbor_policy'
 
 /**
- * The sender's clock matters little: the lifetime of a route counts from its receipt. Only times
- * that different clocks can not explain are refused.
- * @param now Unix seconds
+ * Checks the timestamp of an announcement. The sender's clock matters little, because a route's
+ * lifetime starts when it is received. Only timestamps that clock skew cannot explain are refused.
+ * @param now The current time in Unix seconds.
  */
 export function timeRefusal(
   { advertised_at, ttl_seconds }: RouteAnnouncement,
@@ -48,8 +48,8 @@ export function timeRefusal(
 }
 
 /**
- * Checks an announcement of another cluster.
- * @param local the cluster that must not be on the path yet
+ * Checks the path of an announcement from another cluster.
+ * @param local This node's cluster, which must not be on the path yet.
  */
 export function pathRefusal(
   announcement: RouteAnnouncement,
@@ -60,8 +60,8 @@ export function pathRefusal(
 }
 
 /**
- * Checks a route that a node of the own cluster shares: its path begins here, and continues
- * elsewhere.
+ * Checks a route shared by another node of this cluster. Its path must start at this cluster and
+ * continue to another one.
  */
 export function sharedPathRefusal(
   announcement: RouteAnnouncement,
@@ -74,7 +74,7 @@ export function sharedPathRefusal(
   return hops.length < 2 ? 'loop' : contentRefusal(announcement)
 }
 
-/** Whether a withdrawal comes from its advertiser, and names a valid path. */
+/** Returns true if a withdrawal comes from its advertiser and names a valid path. */
 export function isValidWithdrawal(withdrawal: RouteWithdrawal, senderCluster: string): boolean {
   return withdrawal.advertiser === senderCluster && endsRefusal(withdrawal) === undefined
 }

@@ -1,19 +1,19 @@
 /**
- * Path-vector route control: clusters announce to their neighbours which clusters they reach, by
- * which path and at which cost (the principle of BGP, RFC 4271, with metrics in place of
- * attributes).
+ * Path-vector route control. Clusters tell their neighbours which clusters they can reach, by which
+ * path and at what cost. This is the principle of BGP (RFC 4271), with metrics instead of
+ * attributes.
  *
  *     const control = new RouteControl({ env, neighbors, transmitter, security },
  *       { clusterId: 'moss', nodeId, ... })
  *     control.start()
- *     // what gossip brought: an announcement or a withdrawal
+ *     // an announcement or a withdrawal that arrived by gossip
  *     control.receive(message, senderId)
  *     control.connectionLost(nodeId)
- *     control.table.select('bergen', visited)  // where a call goes
+ *     control.table.select('bergen', visited)  // the route that a call takes
  *
- * Each node announces its own cluster periodically, and passes on the best of the routes it
- * receives: route-advertiser.ts decides which neighbour gets what, and route-table.ts what is
- * stored.
+ * Each node announces its own cluster periodically, and passes on the best of the routes that it
+ * receives. route-advertiser.ts decides what each neighbour is sent, and route-table.ts decides
+ * what is stored.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
@@ -54,19 +54,20 @@ export interface RouteControlDeps {
 }
 
 /**
- * Options that can be changed while the node runs. Null clears one; missing ones stay as they are.
+ * The options that can be changed while the node runs. Null clears an option, and omitted options
+ * keep their values.
  */
 export interface RoutePolicies {
-  /** For inbound routes, and for their ranking; null = the default. */
+  /** The policy that filters and ranks inbound routes. Null selects the default policy. */
   readonly policy?: RoutePolicy | null
-  /** For outbound routes. */
+  /** The policy that filters outbound routes. */
   readonly exportPolicy?: RoutePolicy | null
-  /** For inbound routes from single neighbouring clusters. */
+  /** The policies for inbound routes from individual neighbouring clusters. */
   readonly neighborPolicies?: PolicyDirectory | null
-  /** For outbound routes to single neighbouring clusters. */
+  /** The policies for outbound routes to individual neighbouring clusters. */
   readonly exportNeighborPolicies?: PolicyDirectory | null
   readonly stability?: RouteStability | null
-  /** Labels of the own announcement. */
+  /** The tags attached to the announcement of this node's own cluster. */
   readonly tags?: readonly string[] | null
 }
 
@@ -77,13 +78,13 @@ export interface RouteControlOptions extends RoutePolicies {
   readonly announceIntervalSeconds: number
 }
 
-/** A refused message, to explain why a route is missing. */
+/** The record of a refused message, which helps to explain why a route is missing. */
 export interface RefusalRecord {
-  /** Unix seconds. */
+  /** The time of the refusal, in Unix seconds. */
   readonly at: number
   readonly kind: 'announcement' | 'withdrawal'
   readonly reason: RouteRefusal
-  /** The text of the check that refused it; empty when the reason is enough. */
+  /** Details from the check that refused the message. Empty if `reason` says it all. */
   readonly detail: string
   readonly destination: string
   readonly advertiser: string
@@ -91,8 +92,9 @@ export interface RefusalRecord {
 }
 
 /**
- * `accepted`: an announcement is in the table. `applied`: a withdrawal removed something.
- * `ignored`: nothing to do, nothing wrong.
+ * The outcome of a route message. `accepted` means that an announcement was stored in the table,
+ * and `applied` means that a withdrawal removed a route. `ignored` means that there was nothing to
+ * do and nothing wrong.
  */
 export type RouteOutcome = 'accepted' | 'applied' | 'ignored' | RouteRefusal
 
@@ -105,7 +107,9 @@ export class RouteControl {
   readonly #log: LogScope
   readonly #observers = new Set<RouteObserver>()
   readonly #oncePerSender: ReturnType<typeof logOncePer>
-  /** Clusters of message senders, in case the directory forgets them before their link is lost. */
+  /**
+   * The cluster of each sender, kept in case the directory forgets a node before its link is lost.
+   */
   readonly #senders = new Map<string, string>()
   readonly #cancels: Cancel[] = []
   #neighborPolicies: PolicyDirectory | null
@@ -113,11 +117,13 @@ export class RouteControl {
   #exportRules: ExportRules
   #isStarted = false
   #isStopped = false
-  /** Of the last own announcement; null before the first. */
+  /**
+   * The outcome of the last announcement of this node's own cluster, or null before the first one.
+   */
   #lastOwn: OwnOutcome | null = null
   /**
-   * `unknown_senders`: messages of nodes whose cluster is not known yet. `own_cluster_messages`:
-   * those of the own cluster that change nothing.
+   * `unknown_senders` counts messages from nodes whose cluster is not known yet.
+   * `own_cluster_messages` counts messages from this cluster that change nothing.
    */
   readonly #counters = { unknown_senders: 0, own_cluster_messages: 0, announce_failures: 0 }
   readonly #advertiser: RouteAdvertiser
@@ -155,7 +161,7 @@ export class RouteControl {
   }
 
   /**
-   * Processes a route message of a direct neighbour. Never throws, whatever the message contains.
+   * Processes a route message from a direct neighbour. Never throws, whatever the message contains.
    */
   receive(message: RouteMessage, senderId: string): RouteOutcome {
     if (this.#isStopped) return 'ignored'
@@ -183,14 +189,17 @@ export class RouteControl {
   }
 
   /**
-   * A node is linked and its cluster known: it gets all routes. If this is not called, it gets them
-   * with the next refresh.
+   * Call this when a node is linked and its cluster is known, so that it is sent all routes.
+   * Otherwise it receives them with the next refresh.
    */
   connected(nodeId: string): void {
     if (!this.#isStopped) this.#advertiser.peerConnected(nodeId)
   }
 
-  /** @param knownClusterId for a node whose cluster can no longer be looked up */
+  /**
+   * Updates the routes after the link to a node has ended.
+   * @param knownClusterId The node's cluster, in case it can no longer be looked up.
+   */
   connectionLost(nodeId: string, knownClusterId?: string): void {
     const clusterId =
       knownClusterId ?? this.#deps.neighbors.clusterOf(nodeId) ?? this.#senders.get(nodeId)
@@ -217,7 +226,7 @@ export class RouteControl {
       )
   }
 
-  /** Announces the own cluster now, in addition to the regular times. */
+  /** Announces this node's own cluster immediately, in addition to the regular schedule. */
   announceOwn(): OwnOutcome {
     this.#lastOwn = this.#advertiser.advertiseOwn(
       this.#tags,
@@ -228,9 +237,10 @@ export class RouteControl {
   }
 
   /**
-   * Drops what has expired, ranks all routes again, and announces them again, also those of
-   * {@link withdraw}.
-   * @returns to how many clusters routes have expired, and to how many there are some
+   * Drops expired routes, ranks all routes again, and announces them again, including those removed
+   * by {@link withdraw}.
+   * @returns The number of clusters whose routes expired, and the number of clusters that still
+   *   have a route.
    */
   recompute(): { readonly expired: number; readonly destinations: number } {
     const expired = this.table.purge().length
@@ -240,29 +250,29 @@ export class RouteControl {
   }
 
   /**
-   * Takes the routes to a cluster back from all nodes that have them from here, until
-   * {@link restore} or {@link recompute}.
+   * Withdraws the routes to a cluster from all nodes that received them from this node, until
+   * {@link restore} or {@link recompute} is called.
    */
   withdraw(destination: string): void {
     this.#advertiser.withdraw(destination)
   }
 
-  /** Announces the routes to one cluster again that {@link withdraw} took back. */
+  /** Undoes {@link withdraw} for one cluster, announcing its routes again. */
   restore(destination: string): void {
     this.#advertiser.restore(destination)
   }
 
-  /** Clusters that {@link withdraw} was called for. */
+  /** The clusters whose routes are currently withdrawn by {@link withdraw}. */
   get withdrawn(): ReadonlySet<string> {
     return this.#advertiser.withdrawn
   }
 
-  /** Neighbouring clusters that have a route to a cluster from here. */
+  /** Returns the neighbouring clusters that hold this node's route to `destination`. */
   receiversOf(destination: string): readonly string[] {
     return this.#advertiser.receiversOf(destination)
   }
 
-  /** Clusters whose best route a policy refuses. */
+  /** Returns the clusters whose best route the given policy would refuse. */
   refusedBy(policy: RoutePolicy): readonly string[] {
     return [...this.table.destinations()].filter((destination) => {
       const route = this.table.select(destination)
@@ -284,7 +294,8 @@ export class RouteControl {
       this.#exportRules = { ...this.#exportRules, policy: changes.exportPolicy }
     if (changes.exportNeighborPolicies !== undefined)
       this.#exportRules = { ...this.#exportRules, neighborPolicies: changes.exportNeighborPolicies }
-    // Checks everything that was announced: ranks may have changed too.
+    // Review everything that was announced even if the export rules are unchanged, because the
+    // ranking may have changed.
     this.#advertiser.setRules(this.#exportRules)
     if (changes.tags === undefined) return
     this.#tags = changes.tags ?? []
@@ -292,8 +303,8 @@ export class RouteControl {
   }
 
   /**
-   * Calls the observer when the best route to a destination changes. Returns a function that ends
-   * this.
+   * Calls the observer whenever the best route to a destination changes. Returns a function that
+   * removes the observer.
    */
   observe(observer: RouteObserver): () => void {
     this.#observers.add(observer)
@@ -312,7 +323,11 @@ export class RouteControl {
     )
   }
 
-  /** @param isLastOfCluster the cluster ends with this node, and is withdrawn */
+  /**
+   * Stops announcing and processing routes.
+   * @param isLastOfCluster True if this is the cluster's last node, in which case the route to the
+   *   cluster is withdrawn.
+   */
   stop(isLastOfCluster: boolean): void {
     if (this.#isStopped) return
     this.#isStopped = true
@@ -443,7 +458,10 @@ export class RouteControl {
       this.#senders.delete(this.#senders.keys().next().value as string)
   }
 
-  /** A failure of one announcement must not end the series. */
+  /**
+   * Announces this node's own cluster and logs any error, so that one failure does not stop the
+   * periodic announcements.
+   */
   #announceAtInterval(): void {
     try {
       this.announceOwn()

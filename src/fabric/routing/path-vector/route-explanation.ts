@@ -1,6 +1,6 @@
 /**
- * Why a route was chosen: every known route to a destination, its rating, and why the others were
- * not chosen.
+ * Explains the choice of a route. It lists every known route to a destination with its score, and
+ * why the others were not chosen.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { RouteMetrics } from '../../../wire/index.ts'
@@ -14,26 +14,32 @@ export interface RouteCandidate {
   readonly advertiser: string
   readonly path: { readonly hops: readonly string[] }
   readonly metrics: RouteMetrics
-  /** Lower is better. */
+  /** The route's score. Lower is better. */
   readonly score: number
   readonly tiebreakers: readonly TiebreakerValue[]
   readonly expired: boolean
   readonly filtered_reason: 'expired' | 'avoid_clusters' | null
-  /** The node of the own cluster it leaves through; absent when this node has a link of its own. */
+  /**
+   * The node of this cluster through which the route leaves. Absent if the route uses one of this
+   * node's own links.
+   */
   readonly via_node?: string
 }
 
 export interface RouteExplanation {
   readonly destination: { readonly cluster_id: string }
-  /** Unix seconds. */
+  /** The time of the evaluation, in Unix seconds. */
   readonly evaluated_at: number
   readonly avoid_clusters: readonly string[]
-  /** In the order of preference. */
+  /** The candidate routes, in order of preference. */
   readonly candidates: readonly RouteCandidate[]
   readonly selected: RouteCandidate | null
 }
 
-/** @param routes in the order of preference, expired ones included */
+/**
+ * Builds the explanation for one destination.
+ * @param routes The routes in order of preference, including expired ones.
+ */
 export function explainSelection(
   destination: string,
   avoid: readonly string[],

@@ -1,4 +1,4 @@
-/** The cost of a route, and how it grows from link to link. */
+/** The metrics of a route, and how they accumulate from link to link. */
 import type { RouteMetrics } from '../../../wire/index.ts'
 import { type LinkMetrics, UNKNOWN_LINK } from '../neighbor.ts'
 import { BANDWIDTH_MAX_MBPS, COST_MAX, HOP_COUNT_MAX, LATENCY_MAX_MS } from './constants.ts'
@@ -13,8 +13,9 @@ export const ZERO_METRICS: RouteMetrics = {
 }
 
 /**
- * The metrics of a route seen through one more link: hops, latency and cost add up, of bandwidth
- * and reliability the smaller counts. Sums stop at the limits, bandwidth 0 is unknown.
+ * Returns the metrics of a route extended by one link. Hops, latency and cost are added, with
+ * latency and cost capped at their limits. Bandwidth and reliability take the smaller value, and a
+ * bandwidth of 0 means unknown.
  */
 export function extendMetrics(metrics: RouteMetrics, link: LinkMetrics): RouteMetrics {
   return {
@@ -30,15 +31,16 @@ export function extendMetrics(metrics: RouteMetrics, link: LinkMetrics): RouteMe
 }
 
 /**
- * The same limits without a link: a sibling node announces its routes as seen from this cluster.
+ * Applies the same limits as `extendMetrics` without adding a link. It is used for routes from
+ * other nodes of this cluster, whose metrics are already measured from this cluster.
  */
 export function boundMetrics(metrics: RouteMetrics): RouteMetrics {
   return { ...extendMetrics(metrics, UNKNOWN_LINK), hop_count: metrics.hop_count }
 }
 
 /**
- * Whether a claim can be true. A value that is too large is reduced, but one below zero would win
- * over every honest route.
+ * Returns true if the claimed metrics are possible. Values that are too large are clamped later,
+ * but a negative value must be refused, because it would beat every honest route.
  */
 export function areValidMetrics(metrics: RouteMetrics): boolean {
   const { hop_count, latency_ms, bandwidth_mbps, reliability_score, cost_score } = metrics

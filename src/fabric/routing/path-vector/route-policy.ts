@@ -1,26 +1,32 @@
-/** Which routes are accepted, announced and preferred: plain data, and the tests that apply it. */
+/**
+ * Route policies determine which routes are accepted, announced and preferred. A policy is plain
+ * data, and the functions in this file apply it.
+ */
 import type { NameSet } from '../../../base/index.ts'
 
 export interface RoutePolicy {
-  /** Per millisecond. */
+  /** The score added for each millisecond of latency. */
   readonly weightLatency: number
-  /** Per cluster on the way. */
+  /** The score added for each cluster hop. */
   readonly weightHops: number
   readonly weightCost: number
-  /** For reliability 0 instead of 1. */
+  /** The score added for a reliability of 0 instead of 1. */
   readonly weightReliability: number
-  /** Per Mbit/s, in favour of the route. */
+  /** The score subtracted for each Mbit/s of bandwidth. */
   readonly weightBandwidth: number
-  /** The most cluster hops; null = any number. */
+  /** The maximum number of cluster hops, or null for no limit. */
   readonly maxHops: number | null
-  /** Null = all; empty = none. */
+  /** The allowed advertisers. Null allows all, and an empty set allows none. */
   readonly allowedAdvertisers: NameSet | null
   readonly allowedDestinations: NameSet | null
-  /** The route must carry one of these; null = no matter. */
+  /** A route must carry at least one of these tags. Null means that no tag is required. */
   readonly allowedTags: NameSet | null
-  /** The route must carry none of these, whatever else it carries. */
+  /** A route must carry none of these tags, regardless of its other tags. */
   readonly denyTags: NameSet | null
-  /** Names of the tie-breakers for equal scores, in order; unknown ones are skipped. */
+  /**
+   * The names of the tie-breakers that are applied, in order, when scores are equal. Unknown names
+   * are skipped.
+   */
   readonly deterministicTiebreakers: readonly string[]
 }
 
@@ -38,14 +44,14 @@ export const DEFAULT_ROUTE_POLICY: RoutePolicy = {
   deterministicTiebreakers: ['hop_count', 'latency_ms', 'reliability_score', 'advertiser'],
 }
 
-/** Policies per neighbouring cluster. */
+/** Route policies for individual neighbouring clusters. */
 export interface PolicyDirectory {
-  /** For neighbours without one of their own; null = none. */
+  /** The policy for neighbours that have none of their own, or null if they are not filtered. */
   readonly defaultPolicy: RoutePolicy | null
   readonly neighborPolicies: ReadonlyMap<string, RoutePolicy>
 }
 
-/** Undefined when nothing is to be filtered. */
+/** Returns the policy for a neighbouring cluster, or undefined if its routes are not filtered. */
 export function policyFor(
   directory: PolicyDirectory | null,
   clusterId: string,
@@ -69,7 +75,8 @@ export type RoutePolicyRefusal =
   | 'destination_not_allowed'
 
 /**
- * Why a policy refuses a route, its hops aside; undefined when it does not. Deny overrides allow.
+ * Returns the reason why a policy refuses a route, ignoring the hop limit, or undefined if it
+ * accepts the route. Deny rules override allow rules.
  */
 export function policyRefusal(
   policy: RoutePolicy,
@@ -89,7 +96,7 @@ export function exceedsHops({ maxHops }: RoutePolicy, hops: number): boolean {
   return maxHops !== null && hops > maxHops
 }
 
-/** Both tests in one. */
+/** Like `policyRefusal`, but also checks the hop limit. */
 export function fullPolicyRefusal(
   policy: RoutePolicy,
   route: PolicySubject,

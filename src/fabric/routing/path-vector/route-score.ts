@@ -1,15 +1,15 @@
 /**
- * The order of preference between routes.
+ * Defines the order of preference between routes.
  *
  * The order is total and depends only on the routes and the policy. All nodes of a cluster share
- * their routes, so they prefer the same way out, and never send traffic back and forth between each
+ * their routes, so they prefer the same exit and never send traffic back and forth between each
  * other.
  */
 import { compareCodePoints, type RouteMetrics } from '../../../wire/index.ts'
 import type { Route } from './route.ts'
 import type { RoutePolicy } from './route-policy.ts'
 
-/** Lower is better. */
+/** Returns the score of a route. Lower is better. */
 export function routeScore(metrics: RouteMetrics, policy: RoutePolicy): number {
   return (
     metrics.latency_ms * policy.weightLatency +
@@ -22,7 +22,7 @@ export function routeScore(metrics: RouteMetrics, policy: RoutePolicy): number {
 
 type Ranked = Pick<Route, 'metrics' | 'advertiser'>
 
-/** The value that a rule compares; smaller is better. */
+/** For each tie-breaker, the function that returns the value to compare. Smaller is better. */
 const TIEBREAKERS: ReadonlyMap<string, (route: Ranked) => number | string> = new Map<
   string,
   (route: Ranked) => number | string
@@ -38,7 +38,7 @@ export interface TiebreakerValue {
   readonly value: number | string
 }
 
-/** The values for the tie-breakers of a policy, in their order. */
+/** Returns a route's values for the policy's tie-breakers, in their order. */
 export function tiebreakersOf(route: Ranked, policy: RoutePolicy): TiebreakerValue[] {
   return policy.deterministicTiebreakers.flatMap((name) => {
     const value = TIEBREAKERS.get(name)?.(route)
@@ -49,8 +49,9 @@ export function tiebreakersOf(route: Ranked, policy: RoutePolicy): TiebreakerVal
 export type RouteOrder = (a: Route, b: Route) => number
 
 /**
- * Negative when the first is preferred: by score, the policy's tie-breakers, path, and the own link
- * before a sibling's.
+ * Returns a comparator that is negative if the first route is preferred. It compares the score,
+ * then the policy's tie-breakers, then the path, and finally prefers this node's own link to that
+ * of another node in the cluster.
  */
 export function createRouteOrder(policy: RoutePolicy): RouteOrder {
   const rules = policy.deterministicTiebreakers.flatMap((name) => TIEBREAKERS.get(name) ?? [])

@@ -1,4 +1,7 @@
-/** Counters of route messages, and the contents of the table: the numbers in a node's status. */
+/**
+ * The counters of route messages and the statistics of the route table, as reported in a node's
+ * status.
+ */
 import type { RouteRefusal } from './route-checks.ts'
 
 export type RouteStatistics = ReturnType<typeof routeStatistics>
@@ -13,7 +16,7 @@ export function createRouteCounters() {
     withdrawals_applied: 0,
     hold_down_rejects: 0,
     suppression_rejects: 0,
-    /** Expired records removed. */
+    /** The number of expired routes that were removed. */
     routes_purged: 0,
     rejection_reasons: {} as Partial<Record<RouteRefusal, number>>,
   }
@@ -42,7 +45,10 @@ export function routeStatistics(counters: RouteCounters, tracked: readonly Track
     routes_per_destination: Object.fromEntries(
       tracked.map(({ clusterId, liveRoutes }) => [clusterId, liveRoutes]),
     ),
-    /** From the first route to a destination until its best route last changed. */
+    /**
+     * The convergence time runs from the first route to a destination until the last change of its
+     * best route.
+     */
     convergence_seconds_avg:
       seconds.length === 0 ? 0 : seconds.reduce((sum, value) => sum + value, 0) / seconds.length,
     convergence_seconds_max: seconds.reduce((most, value) => Math.max(most, value), 0),

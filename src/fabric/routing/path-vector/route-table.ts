@@ -1,14 +1,16 @@
 /**
- * The known routes: a few for each destination cluster, in the order of preference.
+ * The route table holds a few routes for each destination cluster, in order of preference.
  *
  *     const table = new RouteTable({ clock, log, onBest },
  *       { clusterId: 'moss', routeTtlSeconds: 30, ... })
- *     table.apply(announcement, { nodeId, clusterId: 'oslo' }, link)     // 'accepted', or why not
- *     table.select('bergen', ['trondheim'])?.nextHop                     // 'oslo'
+ *     // returns 'accepted' or the reason for the refusal
+ *     table.apply(announcement, { nodeId, clusterId: 'oslo' }, link)
+ *     table.select('bergen', ['trondheim'])?.nextHop  // 'oslo'
  *
- * Routes are kept sorted, so that the first one is the answer. The lifetime of a route counts from
- * its receipt, by this node's monotonic clock. The order of arrival decides nothing: a neighbour
- * that floods the table loses its own routes, not those of others.
+ * Routes are kept sorted, so a lookup returns the first usable one. A route's lifetime starts when
+ * it is received and is measured on this node's monotonic clock. The order of arrival does not
+ * decide which routes are kept: a neighbour that floods the table loses its own routes, not those
+ * of other neighbours.
  */
 import type { Clock, LogScope } from '../../../base/index.ts'
 import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../../wire/index.ts'
@@ -46,7 +48,10 @@ export interface RouteTableDeps {
 
 export interface RouteTableOptions {
   readonly clusterId: string
-  /** Lifetime of the own announcements, s: limits the lifetime of others. */
+  /**
+   * The lifetime of this node's own announcements, in seconds. The cap on the lifetime of received
+   * routes is derived from it.
+   */
   readonly routeTtlSeconds: number
   readonly policy: RoutePolicy
   readonly stability: RouteStability
@@ -58,8 +63,8 @@ export interface RouteSender {
   readonly nodeId: string
   readonly clusterId: string
   /**
-   * Its latest route to a destination replaces the previous one, whatever the path. Otherwise,
-   * different paths are different routes.
+   * True if the sender's latest route to a destination replaces its previous one, regardless of the
+   * path. Otherwise, routes with different paths coexist.
    */
   readonly replaces: boolean
 }
@@ -68,11 +73,11 @@ type StoredRoute = { -readonly [K in keyof Route]: Route[K] }
 
 interface Entry {
   readonly destination: string
-  /** Best first, expired ones included until the next change or purge. */
+  /** The routes, best first. Expired ones stay until the next change or purge. */
   readonly routes: StoredRoute[]
   earliestExpiryMs: number
   best: Route | undefined
-  /** The advertiser whose quota it counts against. */
+  /** The advertiser against whose quota the destination counts. */
   introducedBy: string
   readonly firstSeenMs: number
   bestChangedMs: number
@@ -91,7 +96,7 @@ export class RouteTable {
   readonly #quota: DestinationQuota
   readonly #dampening: FlapDampening
   readonly #counters = createRouteCounters()
-  /** Worse routes that were replaced by better ones. */
+  /** The number of routes that were evicted in favour of better ones. */
   #routesDisplaced = 0
 
   constructor(deps: RouteTableDeps, options: RouteTableOptions) {
@@ -105,7 +110,7 @@ export class RouteTable {
     this.#dampening = new FlapDampening(options.stability)
   }
 
-  /** Processes an announcement of a neighbouring cluster. */
+  /** Processes an announcement from a neighbouring cluster. */
   apply(
     announcement: RouteAnnouncement,
     from: RouteSender,
@@ -136,7 +141,10 @@ export class RouteTable {
     )
   }
 
-  /** Processes an announcement of a node of the own cluster about its own links. */
+  /**
+   * Processes an announcement from another node of this cluster about a route over that node's own
+   * links.
+   */
   applyShared(announcement: RouteAnnouncement, nodeId: string): 'accepted' | RouteRefusal {
     const nowMs = this.#deps.clock.monotonic()
     const { hops } = announcement.path
@@ -166,14 +174,14 @@ export class RouteTable {
     )
   }
 
-  /** Removes every route to the destination that the sender has announced; returns them. */
+  /** Removes and returns every route to the destination that the sender has announced. */
   withdraw(withdrawal: RouteWithdrawal, from: RouteSender): readonly Route[] {
     this.#counters.withdrawals_received++
     const entry = this.#entries.get(withdrawal.destination.cluster_id)
     if (entry === undefined || !isValidWithdrawal(withdrawal, from.clusterId)) return []
     const peer = from.clusterId === this.#clusterId ? from.nodeId : from.clusterId
-    // A late copy from before the node announced the route again. Clocks of different nodes are not
-    // compared.
+    // Ignore a delayed withdrawal that predates the same node's latest announcement. Timestamps
+    // from different nodes are never compared.
     const isLate = (route: Route): boolean =>
       route.source === from.nodeId && withdrawal.withdrawn_at < route.advertisedAt
     const removed = this.#removeFrom(
@@ -186,7 +194,10 @@ export class RouteTable {
     return removed
   }
 
-  /** The last link to a neighbouring cluster is gone. */
+  /**
+   * Removes and returns the routes learned from a neighbouring cluster, after the last link to it
+   * has ended.
+   */
   removeNeighbor(clusterId: string): readonly Route[] {
     return this.#removeFromAll(
       (route) => route.learnedFrom === clusterId && route.via === undefined,
@@ -199,15 +210,15 @@ export class RouteTable {
   }
 
   /**
-   * A node is gone, but its cluster is not: its routes stay until they expire, and any other node
-   * of the cluster may renew them at once.
+   * Handles the loss of one node of a cluster that is still linked. The node's routes stay until
+   * they expire, and any other node of that cluster may renew them immediately.
    */
   sourceLost(nodeId: string): void {
     for (const { routes } of this.#entries.values())
       for (const route of routes) if (route.source === nodeId) route.source = ''
   }
 
-  /** Removes what has expired. Returns the destinations concerned. */
+  /** Removes expired routes, and returns the destinations that were affected. */
   purge(): readonly string[] {
     const nowMs = this.#deps.clock.monotonic()
     const concerned: string[] = []
@@ -228,8 +239,8 @@ export class RouteTable {
   }
 
   /**
-   * The best route that crosses none of the clusters in `avoid` and does not leave through one of
-   * the sibling nodes in `avoidNodes`. Does not allocate.
+   * Returns the best route that crosses none of the clusters in `avoid` and does not leave through
+   * any of this cluster's nodes in `avoidNodes`. It does not allocate memory.
    */
   select(
     destination: string,
@@ -249,7 +260,7 @@ export class RouteTable {
     return undefined
   }
 
-  /** The best route over a link of this node itself. */
+  /** Returns the best route that uses one of this node's own links. */
   selectExternal(destination: string): Route | undefined {
     const nowMs = this.#deps.clock.monotonic()
     return this.#entries
@@ -270,7 +281,10 @@ export class RouteTable {
     return this.#entries.keys()
   }
 
-  /** Routes stay, whatever the new policy; their order follows it at once. */
+  /**
+   * Sets the policy and immediately ranks the stored routes by it. Stored routes are kept even if
+   * the new policy would refuse them.
+   */
   setPolicy(next: RoutePolicy): void {
     this.#policy = next
     this.#order = createRouteOrder(this.#policy)
@@ -409,7 +423,10 @@ export class RouteTable {
     routes.length = kept
   }
 
-  /** Routes over siblings are tracked by the sibling that has them. */
+  /**
+   * Reports a lost route to flap dampening. Routes through another node of this cluster are
+   * skipped, because that node tracks them.
+   */
   #trackLoss(route: Route, hold: boolean, nowMs: number): void {
     if (route.via !== undefined) return
     const consequence = this.#dampening.routeLost(route.destination, route.advertiser, hold, nowMs)
@@ -421,8 +438,8 @@ export class RouteTable {
   }
 
   /**
-   * After every change of an entry: updates everything derived from its routes, and reports a
-   * change of the best one.
+   * Updates everything that is derived from an entry's routes, and reports a change of the best
+   * route. It is called after every change of an entry.
    */
   #selectBest(entry: Entry, reason: RouteChangeReason, nowMs: number): void {
     this.#removeExpired(entry, nowMs)
@@ -477,10 +494,10 @@ export class RouteTable {
 }
 
 /**
- * Whether one announcement replaces another to the same destination. That a new path replaces the
- * old one (the implicit withdrawal of BGP, RFC 4271 §3.1) is necessary: otherwise, three clusters
- * that each still believe an old route of the next one would send traffic in circles until the last
- * of these routes has expired.
+ * Returns true if `route` replaces `held`, a stored route to the same destination. A new path must
+ * replace the old one (BGP's implicit withdrawal, RFC 4271 §3.1). Otherwise, three clusters that
+ * each still hold an outdated route from the next one would send traffic in circles until the last
+ * of those routes has expired.
  */
 function isBefore(held: Route, route: Route, replaces: boolean): boolean {
   if (peerOf(held) !== peerOf(route)) return false
@@ -491,9 +508,10 @@ function isBefore(held: Route, route: Route, replaces: boolean): boolean {
 }
 
 /**
- * Whether the table has something newer along the same path. Another node of the same cluster,
- * whose epochs count separately, takes over when the node that announced the route has gone, or has
- * been silent for half of its lifetime: so the route outlives the node.
+ * Returns true if `route` is no newer than the stored route that it would replace. Each node counts
+ * its epochs separately, so another node of the same cluster may take over the route once the
+ * original announcer is gone or has been silent for half of the route's lifetime. This lets the
+ * route outlive the node that announced it.
  */
 function isStale(route: Route, held: Route, nowMs: number): boolean {
   const isOthers = route.source !== held.source
@@ -506,8 +524,8 @@ function isStale(route: Route, held: Route, nowMs: number): boolean {
 }
 
 /**
- * Removes the worst route of the advertiser with the most routes, so that ways through different
- * neighbours remain.
+ * Removes the worst route of the advertiser with the most routes, so that routes through different
+ * neighbours are kept.
  */
 function evictOne(routes: StoredRoute[]): StoredRoute {
   let evictedAt = routes.length - 1

@@ -1,40 +1,47 @@
-/** A route as the table keeps it. */
+/** A route as it is stored in the table. */
 import type { RouteMetrics } from '../../../wire/index.ts'
 
 export interface Route {
   /** The destination cluster. */
   readonly destination: string
-  /** Clusters from the local one to the destination, both included. */
+  /** The clusters on the route, from the local cluster to the destination inclusive. */
   readonly path: readonly string[]
-  /** The neighbouring cluster it uses first: the second of the path. */
+  /** The first neighbouring cluster on the route, which is the second element of `path`. */
   readonly nextHop: string
-  /** From here to the destination. */
+  /** The metrics from this node to the destination. */
   readonly metrics: RouteMetrics
-  /** The neighbouring cluster that announced it. */
+  /** The neighbouring cluster that announced the route. */
   readonly advertiser: string
   /**
-   * The cluster that announced it: the advertiser, or the local cluster when a sibling node did.
+   * The cluster from which this node received the route. It is the advertiser, or the local cluster
+   * if another node of this cluster shared the route.
    */
   readonly learnedFrom: string
   /**
-   * The sibling node through which it leaves; undefined when this node has a link to the next hop
-   * itself.
+   * The other node of this cluster through which the route leaves, or undefined if this node has
+   * its own link to the next hop.
    */
   readonly via: string | undefined
   /**
-   * The node that sent the message; empty once its link is gone while others to its cluster remain.
+   * The node that sent the announcement. It becomes an empty string if the link to that node ends
+   * while other links to its cluster remain.
    */
   readonly source: string
-  /** Unix seconds by the advertiser's clock: orders its messages, decides no lifetime. */
+  /**
+   * When the route was advertised, in Unix seconds by the advertiser's clock. It orders the
+   * advertiser's messages but does not affect the route's lifetime.
+   */
   readonly advertisedAt: number
-  /** Its lifetime from its receipt, capped. */
+  /**
+   * The route's lifetime from the moment it was received, after this node's cap has been applied.
+   */
   readonly ttlSeconds: number
   readonly epoch: number
   readonly tags: readonly string[]
-  /** Monotonic milliseconds. */
+  /** When the route was received, in monotonic milliseconds. */
   readonly receivedMs: number
   readonly expiresMs: number
-  /** By the table's policy; lower is better. */
+  /** The route's score under the table's policy. Lower is better. */
   readonly score: number
 }
 
@@ -43,8 +50,8 @@ export function isExpired(route: Pick<Route, 'expiresMs'>, nowMs: number): boole
 }
 
 /**
- * Whom this node learned the route from: the neighbouring cluster (as in eBGP), or the node of the
- * own cluster (as in iBGP).
+ * Returns the peer from which this node learned a route: a neighbouring cluster (as in eBGP) or
+ * another node of this cluster (as in iBGP).
  */
 export function peerOf(route: Pick<Route, 'learnedFrom' | 'via'>): string {
   return route.via ?? route.learnedFrom
@@ -56,7 +63,9 @@ export function samePath(a: readonly string[], b: readonly string[]): boolean {
   return true
 }
 
-/** Whether traffic takes the same way, whatever the age and the metrics of the two. */
+/**
+ * Returns true if two routes send traffic along the same path, regardless of their age and metrics.
+ */
 export function hasSameNextHop(a: Route, b: Route): boolean {
   return (
     a.advertiser === b.advertiser &&
@@ -72,9 +81,10 @@ export function crosses(path: readonly string[], clusters: readonly string[]): b
 }
 
 /**
- * Seconds the route may live at its receivers: its remaining lifetime here, in whole seconds, so
- * that a route that is passed on at once keeps its number. So a route that is not renewed ends
- * everywhere at about the same time, however often it is passed on.
+ * Returns the TTL with which a route is passed on, which is its remaining lifetime at this node.
+ * Only whole elapsed seconds are subtracted, so a route that is passed on immediately keeps its
+ * TTL. A route that is not renewed thus expires everywhere at about the same time, however often it
+ * was passed on.
  */
 export function remainingTtlSeconds(
   { receivedMs, ttlSeconds }: Pick<Route, 'receivedMs' | 'ttlSeconds'>,

@@ -1,6 +1,9 @@
-/** Numbers of the planner, each with its reason. */
+/** Constants for the planner, each with its reason. */
 
-/** Most path-vector routes examined for one plan; the table keeps four for each destination. */
+/**
+ * The maximum number of path-vector routes examined for one plan. The table keeps four for each
+ * destination.
+ */
 export const PATHS_TRIED_MAX = 4
-/** Hop limit of a path that is searched only to explain why it is not used. */
+/** The hop limit for a search whose only purpose is to explain why a path is not used. */
 export const UNLIMITED_HOPS = 50

@@ -1,6 +1,6 @@
 /**
- * The planning of one message: asks the sources of paths in turn, and notes what each of them
- * answered.
+ * Plans the next hop of one message. It consults the sources of paths in order, and records the
+ * outcome of each.
  */
 import { compareCodePoints } from '../../../wire/index.ts'
 import type { PathConditions } from '../graph/path-conditions.ts'
@@ -21,11 +21,11 @@ import type { OfferedRoute, PlannerPorts } from './ports.ts'
 /** A message for another cluster. */
 export interface PlannedMessage {
   readonly target: string
-  /** Clusters it has been through, without the local one. */
+  /** The clusters that the message has passed through, excluding the local one. */
   readonly visited: readonly string[]
   readonly visitedNodes: readonly string[]
   readonly hopsLeft: number
-  /** Whether it advances the rotation of equal paths. */
+  /** Whether planning this message advances the rotation of equal-cost paths. */
   readonly takesTurn: boolean
 }
 
@@ -43,7 +43,7 @@ export class NextHopSearch {
   readonly #message: PlannedMessage
   readonly #avoid: ReadonlySet<string>
   readonly #steps: PlanStep[] = []
-  /** Whether a path may begin with this neighbouring cluster. */
+  /** Returns true if a path may start with this neighbouring cluster. */
   readonly #isLinked = (clusterId: string): boolean => this.#linkedPeer(clusterId) !== undefined
 
   constructor(
@@ -66,7 +66,7 @@ export class NextHopSearch {
       this.#byDirectLink() ??
       this.#byHub()
     if (next !== undefined) return this.#planFor('ok', next)
-    // If the target is a neighbour that has been visited, a detour does not help.
+    // If the target is a neighbour that the message has already visited, a detour would not help.
     const guess = this.#steps.at(-1)?.outcome === 'visited' ? undefined : this.#byFallback()
     if (guess !== undefined) return this.#planFor('fallback_neighbor', guess)
     const decisive = this.#steps.find(({ outcome }) => reasonOf(outcome) !== undefined)
@@ -90,8 +90,8 @@ export class NextHopSearch {
   }
 
   /**
-   * Over a link of this node, or of another node of the cluster that reports one; that costs one
-   * more hop.
+   * Looks for a link-state path. Its first link may belong to this node, or to another node of this
+   * cluster that reports the link, which costs one extra hop.
    */
   #byLinkState(): NextHop | undefined {
     const { linkState } = this.#ports
@@ -109,7 +109,8 @@ export class NextHopSearch {
     if (fault !== undefined) return this.#refuse('link_state', fault, best)
     const direct = this.#linkedPeer(best[1] as string)
     if (direct !== undefined) return this.#choose('link_state', best, direct)
-    // The detour inside the cluster may use the last hop.
+    // The detour through another node of this cluster takes a hop, so a path that uses the whole
+    // budget is too long.
     const path = best.length > hopsLeft ? this.#shorterPath(find, isReachable) : best
     const nodeId = path && peerTo(path[1] as string)
     return path === undefined || nodeId === undefined
@@ -117,7 +118,10 @@ export class NextHopSearch {
       : this.#choose('link_state', path, nodeId)
   }
 
-  /** A path that leaves a hop for the detour over another node of the cluster, or needs none. */
+  /**
+   * Returns a path that leaves one hop for the detour through another node of this cluster, or else
+   * a path that needs no detour.
+   */
   #shorterPath(
     find: FindPath,
     isReachable: (clusterId: string) => boolean,
@@ -146,7 +150,8 @@ export class NextHopSearch {
       if (fault === undefined && nodeId !== undefined)
         return this.#choose('path_vector', path, nodeId)
       first ??= { outcome: fault ?? 'no_peer', path }
-      // Another route may work; one through the same neighbour, or the same sibling, can not.
+      // Try another route. One through the same neighbour or the same sibling node would fail in
+      // the same way.
       if (via !== undefined) avoidNodes = [...avoidNodes, via]
       else if (nextHop !== this.#message.target) avoidClusters = [...avoidClusters, nextHop]
       else break
@@ -154,7 +159,10 @@ export class NextHopSearch {
     return this.#refuse('path_vector', first?.outcome ?? 'no_path', first?.path)
   }
 
-  /** The node that announced the route, if it is linked; otherwise any of its cluster. */
+  /**
+   * Returns the node to send to for a route. It prefers the node that announced the route, if that
+   * node is linked, and otherwise takes any linked node of the next cluster.
+   */
   #peerOfRoute({ nextHop, source, via }: OfferedRoute): string | undefined {
     if (via !== undefined) return this.#sibling((nodeId) => nodeId === via)
     return (
@@ -186,7 +194,10 @@ export class NextHopSearch {
       : this.#choose('peer', path, nodeId)
   }
 
-  /** Only for messages of the own cluster: others would go back and forth between hubs. */
+  /**
+   * Sends the message through a hub. This applies only to messages that originate in this cluster,
+   * because others would bounce between hubs.
+   */
   #byHub(): NextHop | undefined {
     if (this.#ports.hub === undefined) return undefined
     const { hopsLeft, target, visited, visitedNodes } = this.#message
@@ -199,7 +210,7 @@ export class NextHopSearch {
       : this.#choose('hub', path, hub.nodeId)
   }
 
-  /** A neighbour that may know more. */
+  /** As a last resort, picks a neighbour that may know a route. */
   #byFallback(): NextHop | undefined {
     if (!this.#usesFallback) return this.#refuse('fallback', 'switched_off')
     let first: Neighbor | undefined
@@ -211,8 +222,8 @@ export class NextHopSearch {
     }
     if (first !== undefined)
       return this.#choose('fallback', [this.#clusterId, first.clusterId], first.nodeId)
-    // In a large cluster, not every node is linked to one at the border, or receives its routes;
-    // another node may be. It costs a hop.
+    // In a large cluster, not every node is linked to a border node or receives its routes. Another
+    // node of the cluster may be, so try one at the cost of a hop.
     const mayAsk = this.#message.hopsLeft > 1 && this.#ports.hasUnlinkedSiblings?.() === true
     const sibling = mayAsk ? this.#sibling(() => true) : undefined
     return sibling === undefined
@@ -230,7 +241,8 @@ export class NextHopSearch {
   }
 
   /**
-   * Explains why a search found nothing: by the fault of the path that it finds without conditions.
+   * Records why a search found no path. It searches again without conditions, and reports what is
+   * wrong with the path found that way.
    */
   #refuseWithoutPath(
     step: PlanStepName,
@@ -250,7 +262,7 @@ export class NextHopSearch {
     return hops > this.#message.hopsLeft ? 'over_budget' : undefined
   }
 
-  /** The best linked node of a cluster that has not had the message. */
+  /** Returns the best linked node of a cluster that has not had the message yet. */
   #linkedPeer(clusterId: string): string | undefined {
     return bestPeer(this.#ports.connectedPeers(clusterId), (nodeId) => this.#isUnvisited(nodeId))
   }

@@ -1,14 +1,14 @@
-/** Selects the linked node of a cluster that gets the message. */
+/** Selects which linked node of a cluster receives a message. */
 import { compareCodePoints } from '../../../wire/index.ts'
 import type { PlannerPeer } from './ports.ts'
 
 /**
- * Assumed load of a node that has not reported any: higher than all reported ones, except of nodes
- * in trouble.
+ * The load assumed for a node that has not reported one. It is higher than any reported load,
+ * except those of nodes whose status is not `ok`.
  */
 const LOAD_UNKNOWN = 1_000
 
-/** The one with less load first, then the nearer one, then by name. */
+/** Orders peers by lower load, then by shorter round-trip time, then by node id. */
 function comparePeers(a: PlannerPeer, b: PlannerPeer): number {
   const load = (a.loadScore ?? LOAD_UNKNOWN) - (b.loadScore ?? LOAD_UNKNOWN)
   if (load !== 0) return load
@@ -17,7 +17,7 @@ function comparePeers(a: PlannerPeer, b: PlannerPeer): number {
   return nearA === nearB ? compareCodePoints(a.nodeId, b.nodeId) : nearA - nearB
 }
 
-/** The best of the peers that are eligible. */
+/** Returns the id of the best eligible peer. */
 export function bestPeer(
   peers: Iterable<PlannerPeer>,
   isEligible: (nodeId: string) => boolean,

@@ -1,27 +1,30 @@
 /**
- * A plan: the next hop of a message for a cluster, and why others were not chosen. The names are
- * those on the wire, since traces and errors contain them.
+ * A plan holds the next hop of a message for another cluster, and the reasons why other hops were
+ * not chosen. It uses the names of the wire format, because traces and errors contain plans.
  */
 
 export type PlanReason =
-  /** The next hop is chosen. */
+  /** A next hop was chosen. */
   | 'ok'
-  /** No way is known; a neighbour that may know one is chosen. */
+  /** No path is known, so a neighbour that may know one was chosen. */
   | 'fallback_neighbor'
   | 'no_target_cluster'
   | 'already_local'
-  /** The message has been here before, or every way leads through a cluster it has visited. */
+  /**
+   * The message has already been through this cluster, or every path leads through a cluster that
+   * it has visited.
+   */
   | 'loop_detected'
-  /** No hop is left, or every way is too long. */
+  /** The message has no hops left, or every path is too long. */
   | 'hop_budget_exhausted'
   | 'no_fabric_path'
   | 'path_mismatch'
   | 'no_peer_for_next_hop'
 
-/** In the order in which they are asked. */
+/** The sources of paths, in the order in which they are consulted. */
 export type PlanStepName = 'link_state' | 'path_vector' | 'graph' | 'peer' | 'hub' | 'fallback'
 
-/** The result of asking one of them. */
+/** The outcome of consulting one source of paths. */
 export type PlanStepOutcome =
   | 'chosen'
   | 'no_path'
@@ -37,29 +40,32 @@ export type PlanStepOutcome =
   | 'already_local'
   /** No usable link leads to the target itself. */
   | 'not_linked'
-  /** No neighbour is left that has not been visited. */
+  /** Every neighbour has already been visited. */
   | 'no_neighbor'
   | 'switched_off'
 
 export interface PlanStep {
   readonly step: PlanStepName
   readonly outcome: PlanStepOutcome
-  /** The path it offered; empty when there is none. */
+  /** The path that the source offered, or an empty list if it had none. */
   readonly path: readonly string[]
 }
 
 export interface Plan {
-  /** Empty when none was given. */
+  /** The target cluster, or an empty string if none was given. */
   readonly target_cluster: string
   readonly next_cluster: string | null
-  /** The node to send to; null when the message can not be forwarded. */
+  /** The node to send the message to, or null if it cannot be forwarded. */
   readonly next_peer_url: string | null
   /**
-   * From the local cluster to the target; for a plan that failed, the path that could not be used,
-   * or empty.
+   * The path from the local cluster to the target. In a failed plan, it is the path that could not
+   * be used, or empty.
    */
   readonly planned_path: readonly string[]
-  /** The clusters visited, the local one included if the message goes on. */
+  /**
+   * The clusters that the message has visited. The local cluster is included if the message is
+   * forwarded.
+   */
   readonly federation_path: readonly string[]
   /** The hops left for the next node. */
   readonly remaining_hops: number
@@ -68,8 +74,8 @@ export interface Plan {
 }
 
 /**
- * A plan without a next hop.
- * @param path the one that could not be used
+ * Creates a plan without a next hop.
+ * @param path The path that could not be used, if any.
  */
 export function failedPlan(
   reason: PlanReason,
@@ -91,7 +97,10 @@ export function failedPlan(
   }
 }
 
-/** The reason of a refused step, for a plan that fails; undefined when it has none. */
+/**
+ * Returns the reason that a failed plan reports for a step's outcome, or undefined if the outcome
+ * has no such reason.
+ */
 export function reasonOf(outcome: PlanStepOutcome): PlanReason | undefined {
   switch (outcome) {
     case 'visited':

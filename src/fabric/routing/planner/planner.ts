@@ -1,39 +1,42 @@
 /**
- * The next-hop planner: selects the node that gets a message for another cluster next.
+ * The next-hop planner selects the node to which a message for another cluster is sent next.
  *
- * The sources of paths are asked in turn: link-state, path-vector, the graph of connected clusters,
- * the links themselves. Each must offer a path over an existing link that avoids the clusters the
- * message has visited. If one has none, the next is asked; the reason is remembered, and reported
- * if no source has a path. A node that uses hubs hands them what it cannot place. The last attempt
- * is a guess: a neighbour that may know more.
+ * The sources of paths are consulted in order: link-state, path-vector, the graph of connected
+ * clusters, and the direct links. A source must offer a path that starts with an existing link and
+ * avoids the clusters that the message has visited. If it has none, the next source is consulted.
+ * The reason is recorded, and is reported if no source has a path. A node that uses hubs sends them
+ * the messages that it cannot route. The last resort is to guess a neighbour that may know a route.
  *
- * Plans are not cached. Making one takes a few microseconds (the protocols cache their paths), and
- * a cached plan would have to be dropped with every change of links, loads and routes.
+ * Plans are not cached. Making one takes only a few microseconds, because the protocols cache their
+ * paths, and a cached plan would be invalidated by every change of links, loads or routes.
  */
 import { NextHopSearch } from './next-hop-search.ts'
 import { failedPlan, type Plan, type PlanReason, type PlanStepName } from './plan.ts'
 import type { PlannerPorts } from './ports.ts'
 
 export interface PlanRequest {
-  /** Null or empty: none. */
+  /** The target cluster. Null or an empty string means that there is none. */
   readonly targetCluster: string | null
-  /** Clusters the message has been through, in order; the local one may be the last. */
+  /**
+   * The clusters that the message has passed through, in order. The last one may be the local
+   * cluster.
+   */
   readonly visited?: readonly string[]
-  /** Null: the default. */
+  /** The number of hops that the message has left. Null selects the default. */
   readonly remainingHops?: number | null
-  /** Nodes that have had the message: it is not sent to them again. */
+  /** The nodes that have already had the message. It is not sent to them again. */
   readonly visitedNodes?: readonly string[]
 }
 
 export interface PlannerOptions {
   readonly clusterId: string
-  /** Hop limit of a message that does not have one. */
+  /** The hop limit for a message that does not specify one. */
   readonly hopsMax: number
-  /** Whether a neighbour is tried when no way is known. */
+  /** Whether to try an arbitrary neighbour when no path is known. */
   readonly fallbackNeighbor: boolean
 }
 
-/** Whether a message with this plan can be sent on. */
+/** Returns true if the plan has a node to forward the message to. */
 export function canForward(plan: Plan): plan is Plan & { readonly next_peer_url: string } {
   return plan.next_peer_url !== null
 }
@@ -42,7 +45,7 @@ export class Planner {
   readonly #ports: PlannerPorts
   readonly #options: PlannerOptions
   readonly #byReason: Partial<Record<PlanReason, number>> = {}
-  /** Plans with a next hop, by the source of the path. */
+  /** The number of plans with a next hop, by the source of their path. */
   readonly #byStep: Partial<Record<PlanStepName, number>> = {}
   #plans = 0
 
@@ -61,8 +64,8 @@ export class Planner {
   }
 
   /**
-   * The plan that a message would get now, without counting it or advancing the rotation of equal
-   * paths.
+   * Returns the plan that a message would get now, without counting it or advancing the rotation of
+   * equal-cost paths.
    */
   preview(request: PlanRequest): Plan {
     return this.#search(request, false)

@@ -7,7 +7,7 @@ import type { Route } from '../path-vector/route.ts'
 /** A linked node. */
 export interface PlannerPeer {
   readonly nodeId: string
-  /** Lower is better; undefined when it has not reported any. */
+  /** The node's load score, where lower is better, or undefined if it has not reported its load. */
   readonly loadScore: number | undefined
   readonly rttMs: number | undefined
 }
@@ -20,27 +20,33 @@ export type OfferedRoute = Pick<Route, 'nextHop' | 'path' | 'source' | 'via'> & 
 export interface PlannerPorts {
   /** Undefined when link-state routing is disabled. */
   readonly linkState: Pick<LinkState, 'mode' | 'findPath' | 'siblingsLinkedTo'> | undefined
-  /** The best route that avoids these clusters, and was not learned from one of these nodes. */
+  /**
+   * Returns the best route that avoids the clusters in `avoid` and was not learned from a node in
+   * `avoidNodes`.
+   */
   selectRoute(
     destination: string,
     avoid: readonly string[],
     avoidNodes: readonly string[],
   ): OfferedRoute | undefined
-  /** Over the static graph of connected clusters. */
+  /** Finds paths in the static graph of connected clusters. */
   readonly graph: Pick<PathRouter, 'findOptimalPath'>
-  /** Linked nodes of a cluster, of the own one too, in any order; this node is not among them. */
+  /**
+   * Returns the linked nodes of a cluster, which may be this node's own, in any order. This node
+   * itself is not included.
+   */
   connectedPeers(clusterId: string): Iterable<PlannerPeer>
   /**
-   * Whether the own cluster has nodes without a link to this one: then the linked ones may know
-   * more. Default: no.
+   * Returns true if this cluster has nodes that are not linked to this node, in which case the
+   * linked ones may know more routes. If absent, false is assumed.
    */
   readonly hasUnlinkedSiblings?: () => boolean
-  /** All linked nodes that may be asked for a way when none is known, in any order. */
+  /** Returns, in any order, all linked nodes that may be tried when no path is known. */
   neighbors(): Iterable<Neighbor>
   /**
-   * The hub that leads to all clusters this node knows no way to, for a message that has passed
-   * these nodes; undefined: none is linked, or the message comes from one. Absent: this node uses
-   * no hubs.
+   * Returns the hub to use when this node knows no path, for a message that has passed through
+   * `visitedNodes`. Returns undefined if no hub is linked or the message came from a hub. The
+   * method is absent if this node uses no hubs.
    */
   hub?(visitedNodes: readonly string[]): Neighbor | undefined
 }

@@ -1,22 +1,29 @@
-/** Limits and times of route security, each with its unit and why it is that. */
+/** The limits and durations of route security, each with its unit and the reason for its value. */
 
-/** Most clusters with keys: far more than one fabric has, and little memory. */
+/**
+ * The maximum number of clusters with keys. It is far more than a fabric has, yet takes little
+ * memory.
+ */
 export const CLUSTERS_MAX = 2_048
 /**
- * Most keys of one cluster: each costs one more signature check on a forged message. Two are in use
- * while a key is rotated.
+ * The maximum number of keys of one cluster. Each key adds one signature check for a forged
+ * message. Two keys are in use during a rotation.
  */
 export const KEYS_PER_CLUSTER_MAX = 16
-/** Most remembered clusters that had keys and have none now; only their names are kept. */
+/**
+ * The maximum number of remembered clusters that once had keys but have none now. Only their names
+ * are kept.
+ */
 export const LAPSED_CLUSTERS_MAX = 8_192
-/** Characters of a cluster's name or a key's id. */
+/** The maximum length of a cluster name or key id, in characters. */
 export const NAME_LENGTH_MAX = 256
 
-/** How long an old key stays valid after its successor took over, s. */
+/** How long an old key stays valid after its successor has taken over, in seconds. */
 export const ROTATION_OVERLAP_SECONDS = 60
-/** Shortest time between two requests to a key provider, s. */
+/** The minimum time between two requests to a key provider, in seconds. */
 export const REFRESH_INTERVAL_MIN_SECONDS = 1
 /**
- * Interval of the removal of expired keys, ms. They are invalid at once; this only frees memory.
+ * The interval at which expired keys are removed, in milliseconds. A key is invalid as soon as it
+ * expires, so this only frees memory.
  */
 export const PURGE_INTERVAL_MS = 60_000

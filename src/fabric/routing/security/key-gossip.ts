@@ -1,9 +1,10 @@
 /**
- * Route keys by gossip: a cluster sends its neighbours the keys that verify its messages.
+ * Distributes route keys by gossip. A cluster sends its neighbours the public keys that verify its
+ * messages.
  *
- * The announcement itself is not signed. It is believed only from nodes of the cluster it names, so
- * it is only as reliable as the identification of linked nodes. Keys learned in this way end by
- * their own lifetime, not with the announcement.
+ * The announcement itself is not signed. It is accepted only from nodes of the cluster that it
+ * names, so it is only as trustworthy as the authentication of linked nodes. Keys learned this way
+ * expire by their own lifetime, not with the announcement.
  */
 import type { Cancel, Clock, LogScope, Timers } from '../../../base/index.ts'
 import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
@@ -14,14 +15,14 @@ import type { KeyLinks } from './ports.ts'
 export type KeyAnnouncementRefusal =
   /** The sender's cluster is not known yet. */
   | 'unknown_sender'
-  /** The keys are of a cluster the sender does not belong to. */
+  /** The keys belong to a cluster other than the sender's. */
   | 'foreign_cluster'
   | 'expired'
-  /** It lists no keys. */
+  /** The announcement lists no keys. */
   | 'no_keys'
   | KeyRefusal
 
-/** `applied`: at least one key was accepted. */
+/** The outcome of a key announcement. `applied` means that at least one key was accepted. */
 export type KeyAnnouncementOutcome = 'applied' | KeyAnnouncementRefusal
 
 export interface KeyGossipDeps {
@@ -53,7 +54,7 @@ export class KeyGossip {
     this.#options = options
   }
 
-  /** Processes an announcement of a neighbour. Never throws. */
+  /** Processes an announcement from a neighbour. Never throws. */
   receive(announcement: RouteKeyAnnouncement, senderId: string): KeyAnnouncementOutcome {
     const outcome = this.#apply(announcement, senderId)
     if (outcome === 'applied') this.#applied++
@@ -66,19 +67,23 @@ export class KeyGossip {
     return outcome
   }
 
-  /** Sends a new neighbour the keys at once, so that it can verify the routes that follow. */
+  /**
+   * Sends this cluster's keys to a new neighbour immediately, so that it can verify the routes that
+   * follow.
+   */
   connected(nodeId: string): void {
     this.#send([nodeId])
   }
 
-  /** Sends them to all neighbours, if this cluster has keys. */
+  /** Sends this cluster's keys to all neighbours, if it has any. */
   announce(): void {
     this.#lastSent = this.#currentKeys()
     this.#send(this.#deps.links.connected())
   }
 
   /**
-   * The same, if the keys have changed since they were last sent; does nothing before the start.
+   * Like `announce`, but only if the keys have changed since they were last sent. Does nothing
+   * before `start`.
    */
   announceChange(): void {
     if (this.#cancelInterval !== undefined && this.#currentKeys() !== this.#lastSent)
@@ -120,7 +125,10 @@ export class KeyGossip {
     )
   }
 
-  /** A failure must end neither the series of announcements nor the work of the caller. */
+  /**
+   * Sends the keys and logs any error, so that a failure neither stops the periodic announcements
+   * nor interrupts the caller.
+   */
   #send(nodeIds: readonly string[], announcement = this.#ownAnnouncement()): void {
     if (announcement === undefined || nodeIds.length === 0) return
     try {

@@ -1,11 +1,12 @@
-/** Ids of keys that were configured without one. */
+/** Derives ids for keys that were configured without one. */
 import type { RouteCrypto } from './ports.ts'
 
 const DIGITS = 16
 
 /**
- * `route_key_` and the first 16 hex digits of the SHA-256 over the raw public key.
- * @param publicKey 32 bytes in hex
+ * Returns `route_key_` followed by the first 16 hex digits of the SHA-256 hash of the raw public
+ * key.
+ * @param publicKey The 32-byte public key, in hex.
  */
 export function routeKeyId(publicKey: string, crypto: Pick<RouteCrypto, 'sha256Hex'>): string {
   return `route_key_${crypto.sha256Hex(bytesOf(publicKey)).slice(0, DIGITS)}`

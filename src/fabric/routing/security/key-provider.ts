@@ -1,10 +1,16 @@
-/** Route keys from another source: a plug-in that is asked at the start and then regularly. */
+/**
+ * A key provider is a plug-in that supplies route keys from an external source. It is called at
+ * startup and then periodically.
+ */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import { REFRESH_INTERVAL_MIN_SECONDS } from './constants.ts'
 import type { KeyDocument, KeyWriter } from './key-registry.ts'
 import type { KeyFile } from './ports.ts'
 
-/** Updates the keys. Keys it does not mention stay, unless it replaces them all. */
+/**
+ * Updates the keys through the given writer. Keys that it does not mention are kept, unless it
+ * calls `replace`.
+ */
 export type KeyRefresh = (keys: KeyWriter) => void | Promise<void>
 
 export interface KeyProvider {
@@ -16,7 +22,10 @@ export interface KeyRefresherDeps {
   readonly log: LogScope
   readonly provider: KeyProvider | KeyRefresh
   readonly keys: KeyWriter
-  /** Shorter ones are read as {@link REFRESH_INTERVAL_MIN_SECONDS}. */
+  /**
+   * The interval between refreshes. Smaller values are raised to
+   * {@link REFRESH_INTERVAL_MIN_SECONDS}.
+   */
   readonly intervalSeconds: number
   /** Called after each successful refresh. */
   onRefreshed(): void
@@ -29,11 +38,11 @@ export class KeyRefresher {
   #isRefreshing = false
   #refreshes = 0
   #failures = 0
-  /** How often the provider was not asked because it was still working. */
+  /** The number of refreshes skipped because the previous one was still running. */
   #skipped = 0
-  /** Unix seconds; null before the first. */
+  /** The time of the last successful refresh in Unix seconds, or null before the first one. */
   #lastSuccessAt: number | null = null
-  /** Of the last refresh; null when it succeeded. */
+  /** The error of the last refresh, or null if it succeeded. */
   #lastError: string | null = null
 
   constructor(deps: KeyRefresherDeps) {
@@ -106,13 +115,16 @@ export class KeyRefresher {
 export interface FileKeyProviderDeps {
   readonly file: KeyFile
   readonly log: LogScope
-  /** @throws Error that names the fault of the text, and its position */
+  /**
+   * Parses the text of a key file.
+   * @throws {Error} If the text is invalid. The message names the problem and its position.
+   */
   parse(text: string): KeyDocument
 }
 
 /**
- * The keys of a file, which is read again when it has changed. A file with an error changes
- * nothing: either all of it is used, or none.
+ * Creates a provider that loads keys from a file, and reloads the file when it has changed. A file
+ * that cannot be parsed changes nothing, so it is never applied partially.
  */
 export function createFileKeyProvider({ file, log, parse }: FileKeyProviderDeps): KeyProvider {
   let loaded: string | undefined

@@ -1,16 +1,18 @@
 /**
- * The public keys that verify the messages of clusters.
+ * The registry of the public keys that verify the messages of clusters.
  *
- * Keys come from the configuration, from a key provider and from gossip; the key with which this
- * node signs is added. The first two sources are the operator's: with pinning, a cluster whose keys
- * the operator has set accepts none from gossip, and those it had from there are dropped.
+ * Keys come from the configuration, from a key provider and from gossip, and this node's own
+ * signing key is added to them. The first two sources are controlled by the operator. With pinning,
+ * a cluster whose keys the operator has set accepts no keys from gossip, and any that it had from
+ * gossip are dropped.
  *
- * A cluster whose keys have all expired is remembered as lapsed: if it used to sign with known
- * keys, the key inside a message proves nothing. To make a node forget it, the operator removes it
- * from the list; to distrust it, the operator lists it without keys.
+ * A cluster whose keys have all expired is remembered as lapsed. Because it used to sign with known
+ * keys, a key embedded in its messages proves nothing. To make a node forget a cluster, the
+ * operator removes it from the list. To distrust a cluster, the operator lists it without keys.
  *
- * The size is limited. With too many clusters, new ones from gossip are refused; the operator's
- * replace those. Within a cluster, the gossip key that was announced longest ago is replaced.
+ * The registry's size is limited. When it has too many clusters, new clusters from gossip are
+ * refused, while the operator's clusters evict those learned from gossip. Within a cluster, the
+ * gossip key that was announced longest ago is evicted.
  */
 import type { Clock } from '../../../base/index.ts'
 import { compareCodePoints, type RouteKey } from '../../../wire/index.ts'
@@ -24,18 +26,21 @@ import {
 import { isPublicKey, routeKeyId } from './key-id.ts'
 import type { RouteCrypto } from './ports.ts'
 
-/** From the weakest to the strongest. */
+/** The sources of keys, from lowest to highest precedence. */
 const SOURCES = ['gossip', 'own', 'provider', 'configured'] as const
 export type KeySource = (typeof SOURCES)[number]
 
-/** A key as configured. Missing members: an id derived from the key, added now, no expiry. */
+/**
+ * A key as it is configured. By default, its id is derived from the key, it is added at the current
+ * time, and it never expires.
+ */
 export interface KeyDraft {
   readonly key_id?: string | null
-  /** 32 bytes in hex. */
+  /** The 32-byte public key, in hex. */
   readonly public_key: string
-  /** Unix seconds. */
+  /** When the key was added, in Unix seconds. */
   readonly added_at?: number
-  /** Unix seconds; null = never. */
+  /** When the key expires, in Unix seconds, or null if it never does. */
   readonly expires_at?: number | null
 }
 
@@ -50,40 +55,43 @@ export interface KeyDocument {
 }
 
 export type KeyRefusal =
-  /** The operator has set keys for this cluster, and gossip can not change them. */
+  /** The operator has set keys for this cluster, so gossip cannot change them. */
   | 'pinned'
-  /** A blank name, or a key that is not 32 bytes in hex. */
+  /** The cluster name is blank, or the key is not 32 bytes in hex. */
   | 'malformed'
-  /** A name or id that is too long, or too many keys at once. */
+  /** A name or id is too long, or too many keys were sent at once. */
   | 'oversized'
   | 'cluster_full'
   | 'registry_full'
 
 export interface RefusedKey {
   readonly cluster_id: string
-  /** Null when it concerns the choice of the primary key. */
+  /** The id of the refused key, or null if no id is available. */
   readonly key_id: string | null
   readonly reason: KeyRefusal | 'unknown_primary'
 }
 
-/** The operations of a key provider. */
+/** The operations through which a key provider changes the keys. */
 export interface KeyWriter {
   /**
-   * Adds a key or replaces the one of the same id.
-   * @param primary whether it becomes the key tried first; by default yes
+   * Adds a key, or replaces the key with the same id.
+   * @param primary Whether the key becomes the primary key, which is tried first. Defaults to true.
    */
   register(clusterId: string, key: KeyDraft, primary?: boolean): 'registered' | KeyRefusal
-  /** The key becomes primary; the old primary key expires after the overlap. */
+  /** Adds a key as the new primary key. The old primary key expires after `overlapSeconds`. */
   rotate(clusterId: string, key: KeyDraft, overlapSeconds?: number): 'registered' | KeyRefusal
   /**
-   * Makes these the keys from this source. Other keys from it are removed, and clusters left
-   * without any are forgotten.
+   * Replaces all keys from this source with those in the document. Clusters that are no longer
+   * listed and have no keys left are forgotten.
    */
   replace(document: KeyDocument): RefusedKey[]
   activeKeys(clusterId: string): readonly RouteKey[]
 }
 
-/** `active`: there are keys. `lapsed`: there were some, and all have ended. */
+/**
+ * The state of a cluster's keys. `active` means that it has valid keys, and `lapsed` means that it
+ * had keys but all of them have expired or been removed.
+ */
 export type KeyStanding = 'active' | 'lapsed' | 'unknown'
 
 export type KeyExplanation = ReturnType<KeyRegistry['explain']>
@@ -94,7 +102,7 @@ export interface KeyRegistryDeps {
 }
 
 export interface KeyRegistryOptions {
-  /** Gossip can not change the keys of clusters the operator has given keys for. */
+  /** If true, gossip cannot change the keys of clusters for which the operator has set keys. */
   readonly pinning: boolean
   readonly clustersMax?: number
   readonly keysPerClusterMax?: number
@@ -108,24 +116,29 @@ interface HeldKey {
 
 interface Cluster {
   primary: string | null
-  /** The strongest source that has set it. */
+  /** The source with the highest precedence that has set keys for the cluster. */
   source: KeySource
-  /** Announced longest ago first. */
+  /** The keys by id, with the least recently announced first. */
   readonly keys: Map<string, HeldKey>
-  /** All keys in the order they are tried; undefined when it must be computed again. */
+  /**
+   * The cached list of all keys in the order in which they are tried, or undefined if it must be
+   * recomputed.
+   */
   order: readonly RouteKey[] | undefined
 }
 
 export class KeyRegistry {
   readonly #clock: Clock
   readonly #crypto: Pick<RouteCrypto, 'sha256Hex'>
-  /** Gossip can not change the keys of clusters the operator has given keys for. */
+  /** If true, gossip cannot change the keys of clusters for which the operator has set keys. */
   #isPinning: boolean
   readonly #clustersMax: number
   readonly #keysPerClusterMax: number
   readonly #lapsedMax: number
   readonly #clusters = new Map<string, Cluster>()
-  /** Clusters without keys that had some, and the source of those; the oldest first. */
+  /**
+   * The clusters that once had keys but have none now, with the source of those keys, oldest first.
+   */
   readonly #lapsed = new Map<string, KeySource>()
   readonly #refused: Record<string, number> = {}
   #evicted = 0
@@ -139,7 +152,7 @@ export class KeyRegistry {
     this.#lapsedMax = options.lapsedMax ?? LAPSED_CLUSTERS_MAX
   }
 
-  /** The same registry, for changes by one source. */
+  /** Returns a writer whose changes are attributed to the given source. */
   as(source: KeySource): KeyWriter {
     return {
       register: (clusterId, key, primary) => this.#register(source, clusterId, key, primary),
@@ -150,7 +163,7 @@ export class KeyRegistry {
     }
   }
 
-  /** Primary first, then by id. */
+  /** Returns a cluster's unexpired keys, with the primary key first and the rest sorted by id. */
   activeKeys(clusterId: string): readonly RouteKey[] {
     const cluster = this.#clusters.get(clusterId)
     if (cluster === undefined) return []
@@ -170,7 +183,10 @@ export class KeyRegistry {
     return this.#isPinning && source !== undefined && isOperators(source)
   }
 
-  /** The active keys of a cluster with their primary; undefined when there are none. */
+  /**
+   * Returns a cluster's active keys and the id of its primary key, or undefined if it has no active
+   * keys.
+   */
   keysOf(
     clusterId: string,
   ): { readonly keys: readonly RouteKey[]; readonly primary_key_id: string | null } | undefined {
@@ -183,12 +199,15 @@ export class KeyRegistry {
     }
   }
 
-  /** The clusters that have active keys, and those that had some, by name. */
+  /** Returns the sorted ids of the clusters that have keys or once had them. */
   clusterIds(): string[] {
     return [...new Set([...this.#clusters.keys(), ...this.#lapsed.keys()])].sort(compareCodePoints)
   }
 
-  /** Makes `keyId` the key tried first; false when the cluster has no such key. */
+  /**
+   * Makes `keyId` the primary key, which is tried first. Returns false if the cluster has no such
+   * key.
+   */
   setPrimary(clusterId: string, keyId: string): boolean {
     const cluster = this.#clusters.get(clusterId)
     if (cluster === undefined || !cluster.keys.has(keyId)) return false
@@ -197,7 +216,7 @@ export class KeyRegistry {
     return true
   }
 
-  /** A cluster is known to have had keys, although none is left. */
+  /** Records that a cluster once had keys, although none is left. */
   noteLapsed(clusterId: string, source: KeySource): void {
     if (!this.#clusters.has(clusterId)) this.#addLapsed(clusterId, source)
   }
@@ -210,8 +229,8 @@ export class KeyRegistry {
   }
 
   /**
-   * Removes keys that have ended; returns their number.
-   * @param clusterId only of this cluster
+   * Removes expired keys and returns their number.
+   * @param only If given, only the keys of this cluster are checked.
    */
   purge(only?: string): number {
     let purged = 0
@@ -252,7 +271,7 @@ export class KeyRegistry {
       if (count > 0) active++
     }
     return {
-      /** With active keys. */
+      /** The number of clusters with active keys. */
       clusters: active,
       active_keys: keys,
       lapsed_clusters: this.#lapsed.size + this.#clusters.size - active,
@@ -297,7 +316,7 @@ export class KeyRegistry {
     const known = this.#lapsed.get(clusterId)
     this.#lapsed.set(clusterId, known === undefined ? source : stronger(known, source))
     if (this.#lapsed.size <= this.#lapsedMax) return
-    // The operator's clusters stay as long as there are others: no other source may displace them.
+    // Evict clusters from gossip first, so that they cannot displace the operator's clusters.
     const oldest =
       this.#lapsed.entries().find(([, of]) => of === 'gossip')?.[0] ??
       (this.#lapsed.keys().next().value as string)
@@ -305,7 +324,10 @@ export class KeyRegistry {
     this.#evicted++
   }
 
-  /** Makes a place for a key, or returns why there is none. */
+  /**
+   * Makes room for a key, evicting another if necessary. Returns the refusal reason if there is no
+   * room.
+   */
   #makeRoom(source: KeySource, clusterId: string, keyId: string): KeyRefusal | undefined {
     const cluster = this.#clusters.get(clusterId)
     if (cluster === undefined) return this.#makeRoomForCluster(source)
@@ -358,8 +380,8 @@ export class KeyRegistry {
     const held = cluster.keys.get(keyId)
     const same = held?.key.public_key === publicKey ? held : undefined
     const { added_at = this.#clock.wall(), expires_at: given = null } = draft
-    // Nodes of a cluster learn of a rotation one after another: those that have not yet must not
-    // make the old key valid again.
+    // The nodes of a cluster learn of a rotation at different times. A node that has not learned of
+    // it yet must not make the old key valid again, so keep the earlier expiry.
     const expires_at =
       source === 'gossip' && same !== undefined ? earlierEnd(same.key.expires_at, given) : given
     cluster.keys.delete(keyId)
@@ -396,11 +418,13 @@ export class KeyRegistry {
       cluster.primary === old.key.key_id
     )
       return outcome
-    // An expired key may have been removed for the new one, and needs no overlap.
+    // An expired key needs no overlap, and may already have been evicted to make room for the new
+    // one.
     if (!this.#isActive(old.key)) return outcome
     const ends = this.#clock.wall() + Math.max(0, overlapSeconds)
     const key = { ...old.key, expires_at: Math.min(old.key.expires_at ?? ends, ends) }
-    // A rotation names the old key, so it stays even where keys from others are dropped.
+    // The rotation explicitly keeps the old key, so store it under this source even if keys from
+    // other sources were just dropped.
     cluster.keys.set(key.key_id, { key, source })
     cluster.order = undefined
     return outcome
@@ -432,7 +456,8 @@ export class KeyRegistry {
   }
 
   /**
-   * Removes the keys from a source that it no longer lists, and forgets its clusters without keys.
+   * Removes the keys that a source no longer lists, and forgets that source's unlisted clusters
+   * that have no keys.
    */
   #removeUnlisted(source: KeySource, listed: ReadonlyMap<string, readonly string[]>): void {
     for (const [clusterId, cluster] of [...this.#clusters]) {
@@ -450,7 +475,10 @@ export class KeyRegistry {
       if (of === source && !listed.has(clusterId)) this.#lapsed.delete(clusterId)
   }
 
-  /** Listed without keys: no key makes it believed. */
+  /**
+   * Handles a cluster that is listed without keys. It is marked as lapsed, so that a key embedded
+   * in its messages is not trusted.
+   */
   #distrust(clusterId: string, source: KeySource): void {
     const cluster = this.#clusters.get(clusterId)
     if (cluster !== undefined && this.#isPinning && isOperators(source))

@@ -1,9 +1,9 @@
 /**
- * Route keys across a restart: keys from gossip and providers are saved in a store.
+ * Persists route keys across restarts. Keys from gossip and from providers are saved in a store.
  *
- * Loading a snapshot adds keys, and never replaces known ones. Keys of the configuration, and the
- * own one, are not loaded: the configuration itself has the present ones. Clusters whose keys have
- * all expired are listed without keys.
+ * Loading a snapshot adds keys but never replaces known ones. Configured keys and this node's own
+ * key are not loaded, because the configuration has their current values. Clusters whose keys have
+ * all expired are saved without keys.
  */
 import { isObject } from '../../../base/index.ts'
 import {
@@ -16,13 +16,13 @@ import {
 import type { KeyRegistry, KeySource } from './key-registry.ts'
 import type { KeySnapshotStore } from './ports.ts'
 
-/** Its key in the store. */
+/** The key under which the snapshot is stored. */
 const ROUTE_KEYS_SNAPSHOT_KEY = 'fabric.route_keys.snapshot'
 
 /**
- * Removes expired keys, and saves the others. Returns their number.
- * @param now Unix seconds.
- * @throws what the store throws
+ * Removes expired keys and saves the rest. Resolves with the number of keys saved, and rejects with
+ * the store's error if saving fails.
+ * @param now The current time in Unix seconds.
  */
 export async function saveRouteKeys(
   registry: KeyRegistry,
@@ -36,8 +36,8 @@ export async function saveRouteKeys(
 }
 
 /**
- * JSON with sorted keys.
- * @param now Unix seconds
+ * Encodes the registry as canonical JSON, with sorted property names.
+ * @param now The current time in Unix seconds.
  */
 function routeKeySnapshot(registry: KeyRegistry, now: number): string {
   const clusters = registry.clusterIds().map((clusterId) => {
@@ -64,12 +64,15 @@ function exact(seconds: number): RawJson {
 }
 
 /**
- * Adds what was saved. Returns how many keys were new; 0 when nothing was saved.
+ * Adds the saved keys to the registry. Resolves with the number of new keys, which is 0 if nothing
+ * was saved.
  *
- * @param hasProvider whether there still is a key provider; without one, its keys are left out
- * @param now Unix seconds
- * @throws SyntaxError or TypeError when the snapshot can not be understood, and what the store
- *   throws; then nothing was added
+ * Rejects with a SyntaxError or TypeError if the snapshot cannot be parsed, and with the store's
+ * error if loading fails. No key is added in those cases.
+ *
+ * @param hasProvider Whether a key provider is still configured. If not, the provider's saved keys
+ *   are skipped.
+ * @param now The current time in Unix seconds.
  */
 export async function restoreRouteKeys(
   registry: KeyRegistry,
@@ -89,7 +92,7 @@ export async function restoreRouteKeys(
   return restored
 }
 
-/** Returns how many keys of a cluster were new. */
+/** Restores the saved keys of one cluster, and returns how many were new. */
 function restoreCluster(
   registry: KeyRegistry,
   clusterId: string,
@@ -114,7 +117,7 @@ function restoreCluster(
   return restored
 }
 
-/** False for an expired key, and for one that the registry refuses. */
+/** Restores one key. Returns false if it has expired or the registry refuses it. */
 function restoreKey(
   registry: KeyRegistry,
   clusterId: string,
@@ -129,7 +132,10 @@ function restoreKey(
   return false
 }
 
-/** Undefined for a key that the configuration decides about. */
+/**
+ * Returns the source under which a saved key is restored, or undefined for a key that comes from
+ * the configuration and is not restored.
+ */
 function sourceOf(raw: unknown): KeySource | undefined {
   const source = isObject(raw) ? raw.source : undefined
   if (source === 'configured' || source === 'own') return undefined

@@ -1,37 +1,44 @@
 /**
- * The interfaces that route security uses: signatures, links to other nodes, a store for the
- * snapshot, a file.
+ * The interfaces that route security uses: cryptography, links to other nodes, a store for the
+ * snapshot, and a key file.
  */
 import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
 
 /**
- * Ed25519 (RFC 8032) and SHA-256, all of it synchronous. Keys and signatures are lower-case hex of
- * the raw bytes.
+ * Synchronous Ed25519 (RFC 8032) and SHA-256. Keys and signatures are the raw bytes in lower-case
+ * hex.
  */
 export interface RouteCrypto {
   sha256Hex(bytes: Uint8Array): string
-  /** @throws TypeError when the seed is not 32 bytes in hex */
+  /**
+   * Returns the public key that belongs to a seed.
+   * @throws {TypeError} If the seed is not 32 bytes in hex.
+   */
   ed25519PublicKey(seedHex: string): string
   /**
-   * Signature of the text's UTF-8 bytes.
-   * @throws TypeError when the seed is not 32 bytes in hex
+   * Returns the signature of the text's UTF-8 bytes.
+   * @throws {TypeError} If the seed is not 32 bytes in hex.
    */
   ed25519Sign(seedHex: string, text: string): string
   /**
-   * False for anything that is not a valid signature, malformed keys and signatures included; never
-   * throws.
+   * Returns true if the signature is valid. Returns false for anything else, including malformed
+   * keys and signatures, and never throws.
    */
   ed25519Verify(publicKeyHex: string, signatureHex: string, text: string): boolean
 }
 
 export interface KeyLinks {
-  /** Undefined while the node's cluster is not known yet; its keys are ignored until then. */
+  /**
+   * Returns a node's cluster, or undefined if it is not known yet. Until it is known, the node's
+   * keys are ignored.
+   */
   clusterOf(nodeId: string): string | undefined
-  /** Linked nodes. */
+  /** Returns the ids of the linked nodes. */
   connected(): readonly string[]
   /**
-   * Sends an announcement to these direct neighbours before any later message. They need not pass
-   * it on: a receiver believes only nodes of the cluster whose keys they are.
+   * Sends an announcement to these direct neighbours, ahead of any later message. They need not
+   * forward it, because a receiver accepts keys only from nodes of the cluster that the keys belong
+   * to.
    */
   sendTo(announcement: RouteKeyAnnouncement, nodeIds: readonly string[]): void
 }
@@ -42,9 +49,11 @@ export interface KeySnapshotStore {
   save(key: string, text: string): void | Promise<void>
 }
 
-/** A text file. Both methods throw when it can not be read. */
+/** A text file. Both methods throw if the file cannot be read. */
 export interface KeyFile {
-  /** Differs whenever the content does: modification time and size, say. */
+  /**
+   * Returns a value that changes whenever the content does, such as the modification time and size.
+   */
   version(): string
   read(): string
 }

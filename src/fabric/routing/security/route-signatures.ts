@@ -1,12 +1,12 @@
 /**
- * Signatures of route messages (Ed25519, RFC 8032, over canonical JSON).
+ * Signs and verifies route messages, using Ed25519 (RFC 8032) over canonical JSON.
  *
  *     const signatures = new RouteSignatures({ crypto, keys: registry }, { config, seed })
- *     signatures.sign(announcement)     // with the own key
- *     signatures.verify(announcement)   // 'ok', or why it is not believed
+ *     signatures.sign(announcement)     // signs with this node's key
+ *     signatures.verify(announcement)   // 'ok', or the reason for the refusal
  *
- * A signature covers one hop: the advertiser signs what it sends its neighbour, whatever it
- * received itself.
+ * A signature covers a single hop. The advertiser signs what it sends to its neighbour, regardless
+ * of what it received itself.
  */
 import {
   announcementSigningText,
@@ -23,12 +23,15 @@ import {
 } from './security-config.ts'
 
 export type SignatureRefusal =
-  /** It has no signature, and one is required. */
+  /** The message has no signature, but one is required. */
   | 'unsigned'
   | 'wrong_algorithm'
-  /** A number has no exact form, so there is nothing that a signature could cover. */
+  /** A number in the message has no exact canonical form, so no signature can cover it. */
   | 'malformed'
-  /** No key of the cluster is known, and the message has none or it does not count. */
+  /**
+   * No key of the cluster is known, and the message has no embedded key or embedded keys are not
+   * allowed.
+   */
   | 'no_key'
   /** All keys of the cluster have expired. */
   | 'keys_lapsed'
@@ -38,23 +41,23 @@ type KeyResolver = Pick<KeyRegistry, 'activeKeys' | 'standing'>
 
 export interface RouteSignaturesDeps {
   readonly crypto: RouteCrypto
-  /** Null: no keys are known, only those inside messages. */
+  /** The source of known keys. If it is null, only keys embedded in messages can be used. */
   readonly keys: KeyResolver | null
 }
 
 export interface RouteSignaturesOptions {
   readonly config: RouteSecurityConfig | null
-  /** 32 bytes in hex; null: messages are sent unsigned. */
+  /** The 32-byte signing seed in hex, or null to send messages unsigned. */
   readonly seed: string | null
 }
 
 export class RouteSignatures {
   readonly #crypto: RouteCrypto
   readonly #refused: Record<string, number> = {}
-  /** Null: no keys are known, only those inside messages. */
+  /** The source of known keys. If it is null, only keys embedded in messages can be used. */
   #keys: KeyResolver | null
   #config: RouteSecurityConfig
-  /** Undefined: messages are sent unsigned. */
+  /** The signing key, or undefined if messages are sent unsigned. */
   #signer: { readonly seed: string; readonly publicKey: string } | undefined
   #signed = 0
   #verified = 0
@@ -69,8 +72,9 @@ export class RouteSignatures {
   }
 
   /**
-   * The message with signature and key; unchanged without a signing key.
-   * @throws TypeError for numbers that are not finite
+   * Returns the message with a signature and public key added. Without a signing key, the message
+   * is returned unchanged.
+   * @throws {TypeError} If the message contains a number that is not finite.
    */
   sign<M extends RouteMessage>(message: M): M {
     if (this.#signer === undefined) return message
@@ -80,7 +84,10 @@ export class RouteSignatures {
     return { ...message, signature, public_key: publicKey, signature_algorithm: 'ed25519' }
   }
 
-  /** Also decides about unsigned messages. Never throws. */
+  /**
+   * Verifies a message's signature, or decides whether an unsigned message is accepted. Never
+   * throws.
+   */
   verify(message: RouteMessage): 'ok' | SignatureRefusal {
     const verdict = this.#verdictOn(message)
     if (verdict !== 'ok') this.#refused[verdict] = (this.#refused[verdict] ?? 0) + 1
@@ -93,7 +100,10 @@ export class RouteSignatures {
     this.#config = config ?? DEFAULT_ROUTE_SECURITY
   }
 
-  /** @throws TypeError when it is not 32 bytes in hex; then the old key stays */
+  /**
+   * Sets the signing key.
+   * @throws {TypeError} If the seed is not 32 bytes in hex. The old key then stays in use.
+   */
   setSeed(seed: string | null): void {
     this.#signer =
       seed === null ? undefined : { seed, publicKey: this.#crypto.ed25519PublicKey(seed) }
@@ -106,11 +116,11 @@ export class RouteSignatures {
   snapshot() {
     return {
       config: this.#config,
-      /** The signing key; null when nothing is signed. */
+      /** The public key of the signing key, or null if messages are not signed. */
       public_key: this.#signer?.publicKey ?? null,
       signed_total: this.#signed,
       verified_total: this.#verified,
-      /** Verified by the key inside the message. */
+      /** The number of messages verified with their embedded key. */
       embedded_key_total: this.#embedded,
       unsigned_accepted_total: this.#unsigned,
       refused_total: { ...this.#refused },
@@ -137,14 +147,17 @@ export class RouteSignatures {
     if (text === undefined) return 'malformed'
     const isSignedBy = (key: RouteKey): boolean =>
       this.#crypto.ed25519Verify(key.public_key, message.signature, text)
-    // The key inside the message only shows which of the known ones to try first.
+    // The embedded key is only a hint as to which of the known keys to try first.
     const named = keys.find((key) => key.public_key === message.public_key)
     if (named !== undefined && isSignedBy(named)) return 'ok'
     return keys.some((key) => key !== named && isSignedBy(key)) ? 'ok' : 'bad_signature'
   }
 }
 
-/** The text that a signature covers; undefined when a number has no exact form. */
+/**
+ * Returns the text that a signature covers, or undefined if a number in the message has no exact
+ * canonical form.
+ */
 function signingText(message: RouteMessage): string | undefined {
   return hasExactNumbers(message) ? textOf(message) : undefined
 }

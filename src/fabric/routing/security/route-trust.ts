@@ -1,6 +1,6 @@
 /**
- * Decides which route messages are believed: combines signatures, the keys of other clusters, and
- * the ways in which those keys are learned.
+ * Decides which route messages are trusted. It combines the signatures, the keys of other clusters,
+ * and the ways in which those keys are learned.
  *
  *     const trust = new RouteTrust({ env, crypto, links, provider, store },
  *       { clusterId, config, seed, keys, ... })
@@ -9,8 +9,8 @@
  *     new RouteControl({ ..., security: trust.signatures }, ...)
  *     trust.receiveKeys(announcement, senderId)
  *
- * Without a registry (`keys: null`), no keys are learned or announced, and only the key inside a
- * message can verify it.
+ * Without a registry (`keys: null`), no keys are learned or announced, and a message can be
+ * verified only with its embedded key.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
@@ -29,21 +29,22 @@ export interface RouteTrustDeps {
   readonly crypto: RouteCrypto
   readonly links: KeyLinks
   readonly provider: KeyProvider | KeyRefresh | null
-  /** The store that keeps keys across restarts; null: none. */
+  /** The store that keeps keys across restarts, or null if keys are not persisted. */
   readonly store: KeySnapshotStore | null
 }
 
 /**
- * Options that can be changed while the node runs. Null clears one; missing ones stay as they are.
+ * The options that can be changed while the node runs. Null clears an option, and omitted options
+ * keep their values.
  */
 export interface RouteTrustChanges {
   readonly config?: RouteSecurityConfig | null
   /**
-   * Ed25519 seed that signs, 32 bytes in hex. With a registry, its public key becomes the primary
-   * one of the own cluster.
+   * The Ed25519 signing seed, as 32 bytes in hex. If there is a registry, the seed's public key
+   * becomes the primary key of this node's cluster.
    */
   readonly seed?: string | null
-  /** The configured keys. Null: no registry. */
+  /** The configured keys. Null disables the key registry. */
   readonly keys?: KeyDocument | null
   readonly pinning?: boolean
 }
@@ -57,7 +58,10 @@ export interface RouteTrustOptions extends Required<RouteTrustChanges> {
 
 export type RouteTrustSnapshot = ReturnType<RouteTrust['snapshot']>
 
-/** How many rotations within one overlap are remembered. */
+/**
+ * The maximum number of previous signing keys that are remembered when several rotations fall
+ * within one overlap period.
+ */
 const RETIRED_KEYS_MAX = 4
 
 interface OwnKey {
@@ -75,10 +79,10 @@ export class RouteTrust {
   readonly #registry: KeyRegistry
   readonly #gossip: KeyGossip
   readonly #refresher: KeyRefresher | undefined
-  /** The configured keys; null: no registry. */
+  /** The configured keys, or null if the key registry is disabled. */
   #configured: KeyDocument | null
   #ownKey: OwnKey | undefined
-  /** Previous signing keys of this node, until their overlap has passed. */
+  /** This node's previous signing keys, kept until their overlap period has passed. */
   #previousKeys: OwnKey[] = []
   #isStarted = false
   #restored = 0
@@ -134,12 +138,18 @@ export class RouteTrust {
     return this.#configured === null ? 'no_registry' : this.#gossip.receive(announcement, senderId)
   }
 
-  /** Sends a new neighbour the keys of this cluster. Must happen before any routes are sent. */
+  /**
+   * Sends this cluster's keys to a new neighbour. It must be called before any routes are sent to
+   * that neighbour.
+   */
   connected(nodeId: string): void {
     if (this.#isStarted && this.#configured !== null) this.#gossip.connected(nodeId)
   }
 
-  /** @param overlapSeconds how long the old own key stays valid after it was replaced */
+  /**
+   * Applies configuration changes while the node runs.
+   * @param overlapSeconds How long this node's old signing key stays valid after it is replaced.
+   */
   reconfigure(
     { config, keys, pinning, seed }: RouteTrustChanges,
     overlapSeconds: number = ROTATION_OVERLAP_SECONDS,
@@ -152,19 +162,25 @@ export class RouteTrust {
     else if (seed !== undefined) this.#applyOwnKey()
     this.signatures.setKeys(this.#configured === null ? null : this.#registry)
     this.#startOrStopGossip()
-    // Neighbours get a key before any message that is signed with it.
+    // Announce a new key before signing with it, so that neighbours can verify every message.
     this.#announceChange()
     if (seed !== undefined) this.signatures.setSeed(seed)
   }
 
-  /** The keys of every cluster that has some, or had; undefined without a registry. */
+  /**
+   * Returns the keys of every cluster that has or once had keys, or undefined if the registry is
+   * disabled.
+   */
   keys(): KeyExplanation[] | undefined {
     return this.#configured === null
       ? undefined
       : this.#registry.clusterIds().map((cluster) => this.#registry.explain(cluster))
   }
 
-  /** Loads the keys that an earlier run saved; a failure is logged. Returns the number of keys. */
+  /**
+   * Loads the keys that an earlier run saved, and returns their number. A failure is logged instead
+   * of thrown.
+   */
   async restore(): Promise<number> {
     if (this.#deps.store === null || this.#configured === null) return 0
     try {
@@ -181,7 +197,7 @@ export class RouteTrust {
     return this.#restored
   }
 
-  /** Saves the keys; a failure is logged. Returns their number. */
+  /** Saves the keys and returns their number. A failure is logged instead of thrown. */
   async save(): Promise<number> {
     if (this.#deps.store === null || this.#configured === null) return 0
     try {
@@ -252,8 +268,8 @@ export class RouteTrust {
   }
 
   /**
-   * The signing key belongs to the own cluster, whether the configuration lists it or not. A listed
-   * one keeps its configured lifetime.
+   * Registers the signing key for this node's cluster, whether or not the configuration lists it. A
+   * key that is listed keeps its configured lifetime.
    */
   #applyOwnKey(): void {
     const now = this.#deps.env.clock.wall()
@@ -306,7 +322,7 @@ export class RouteTrust {
       this.#refresher?.stop()
       return
     }
-    // The provider comes first, so that its keys can be announced at once.
+    // Start the provider first, so that its keys are included in the first announcement.
     this.#refresher?.start()
     this.#gossip.start()
   }

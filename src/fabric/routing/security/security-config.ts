@@ -2,13 +2,13 @@
 
 export interface RouteSecurityConfig {
   readonly requireSignatures: boolean
-  /** Applies only while signatures are not required. */
+  /** Whether unsigned messages are accepted. It applies only if `requireSignatures` is false. */
   readonly allowUnsigned: boolean
-  /** A signed message that names another algorithm is refused. */
+  /** The required algorithm. A signed message that names a different one is refused. */
   readonly signatureAlgorithm: string
   /**
-   * If no key of a cluster is known, accept the one inside its message. That proves that the
-   * message is intact, but not who sent it.
+   * Whether to accept the key embedded in a message if no key of its cluster is known. Such a key
+   * proves that the message is intact, but not who sent it.
    */
   readonly allowEmbeddedKeys: boolean
 }

@@ -1,6 +1,6 @@
 /**
- * Changes of one entry that depend on what it holds: compare and swap, counting, appending, a
- * longer life.
+ * The result of an atomic operation, which changes one entry depending on its current value:
+ * compare and swap, increment, append or extend the TTL.
  */
 import {
   type AtomicOperation,
@@ -16,7 +16,7 @@ import { arrayOf, elementsOf, identityOf, kindOf, numberIn, sumText } from './js
 
 export interface AtomicResult {
   readonly success: boolean
-  /** What the operation found; a missing entry reads as what the operation begins with. */
+  /** The value before the operation. For a missing entry, this is the operation's initial value. */
   readonly old_value: RawJson
   readonly new_value: RawJson | null
   readonly error_message: string | null
@@ -24,11 +24,14 @@ export interface AtomicResult {
 }
 
 interface Kind {
-  /** What a missing entry counts as, JSON text. */
+  /** Returns the JSON text that is used as the old value when the entry is missing. */
   begin(operation: AtomicOperation): string
-  /** The new value as JSON text. */
+  /** Returns the new value as JSON text, or the reason why the operation fails. */
   next(old: string, operation: AtomicOperation): string | Failure
-  /** Fails without an entry if the client says so, or always. */
+  /**
+   * When the operation fails on a missing entry. `'if asked'` means that it fails only if the
+   * client set `create_if_missing` to false.
+   */
   readonly needsEntry: 'if asked' | 'always' | 'never'
 }
 
@@ -52,9 +55,9 @@ const KINDS: ReadonlyMap<string, Kind> = new Map<string, Kind>([
 export const ATOMIC_OPERATIONS: readonly string[] = [...KINDS.keys()]
 
 /**
- * What an operation does with the entry it finds.
- * @param metadata of the new value; undefined: that of the old one
- * @throws CacheInputError for one that makes no sense
+ * Returns a function that applies an atomic operation to the current entry.
+ * @param metadata The metadata of the new value. If undefined, the old value's metadata is kept.
+ * @throws {CacheInputError} If the operation is invalid.
  */
 export function atomicChange(
   operation: AtomicOperation,
@@ -95,7 +98,7 @@ export function atomicChange(
         error_message: null,
         constraint_violations: [],
       },
-      // Null is how a missing entry reads, so an entry that becomes null goes.
+      // A missing entry reads as null, so an entry whose value becomes null is deleted.
       value: next === 'null' ? null : value,
       metadata: { ...metadata, ...(ttl !== null && { ttl_seconds: ttl }) },
     }

@@ -1,4 +1,4 @@
-/** What a client demands of an entry before it is changed, and of its new value. */
+/** The conditions that a client sets on an entry before the change, and on its new value. */
 import { isObject } from '../../../base/index.ts'
 import { parseJson, type RawJson } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
@@ -7,7 +7,7 @@ import { compilePattern } from './pattern.ts'
 export interface Conditions {
   /** The entry must not exist. */
   readonly isCreateOnly: boolean
-  /** What is wrong with a new value; empty: nothing. */
+  /** Returns the constraint violations of a new value, or an empty list if it is valid. */
   violations(value: RawJson): readonly string[]
 }
 
@@ -17,13 +17,13 @@ interface Constraint {
   readonly error_message?: string | null
 }
 
-/** Returns what is wrong with a value; undefined: nothing. */
+/** Returns the reason why a value is invalid, or undefined if it is valid. */
 type Check = (value: unknown) => string | undefined
 
 /**
- * Constraints stand in a list, with a message of their own if need be, or by their names:
- * `{"max_value":3}`.
- * @throws CacheInputError
+ * Parses the conditions of an operation. Constraints are given either in a `constraints` list,
+ * where each may have its own error message, or by name, as in `{"max_value":3}`.
+ * @throws {CacheInputError} If a constraint is unknown or malformed.
  */
 export function conditionsIn({ text }: RawJson): Conditions {
   const {
@@ -54,8 +54,8 @@ export function conditionsIn({ text }: RawJson): Conditions {
 }
 
 /**
- * Makes the check of a constraint with its limit.
- * @throws CacheInputError for a limit that makes no sense
+ * Creates the check for a constraint from the constraint's limit.
+ * @throws {CacheInputError} If the limit is invalid.
  */
 type CheckMaker = (limit: unknown, type: string) => Check
 
@@ -125,7 +125,7 @@ const isNumber = (value: unknown): boolean => typeof value === 'number' || typeo
 const isInteger = (value: unknown): boolean => typeof value === 'bigint' || Number.isInteger(value)
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
 
-/** By the names of JSON, and by those of Python. */
+/** The checks for `type_check`, by type name. Both the JSON and the Python names are accepted. */
 const TYPES: ReadonlyMap<string, (value: unknown) => boolean> = new Map([
   ['string', isText],
   ['number', isNumber],

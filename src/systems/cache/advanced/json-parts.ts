@@ -1,6 +1,6 @@
 /**
- * Parts of JSON values. They stay text, so that numbers keep their spelling and only what an
- * operation compares is parsed.
+ * Helpers for reading and building parts of JSON values. The parts stay text, so that numbers keep
+ * their original notation and only the values that an operation compares are parsed.
  */
 import {
   canonicalJson,
@@ -14,7 +14,10 @@ import {
 
 export type JsonKind = 'an array' | 'an object' | 'a text' | 'a number' | 'a boolean' | 'null'
 
-/** @param text of a JSON value, without blanks around it */
+/**
+ * Returns the kind of a JSON value.
+ * @param text The JSON text, without surrounding whitespace.
+ */
 export function kindOf(text: string): JsonKind {
   switch (text[0]) {
     case '[':
@@ -33,14 +36,20 @@ export function kindOf(text: string): JsonKind {
   }
 }
 
-/** @param text of an array */
+/**
+ * Splits an array into the JSON texts of its elements.
+ * @param text The JSON text of an array.
+ */
 export function elementsOf(text: string): string[] {
   const elements: string[] = []
   scanArray(text, 0, (start, end) => elements.push(text.slice(start, end)))
   return elements
 }
 
-/** @param text of an object */
+/**
+ * Splits an object into the JSON texts of its values, by key.
+ * @param text The JSON text of an object.
+ */
 export function membersOf(text: string): Map<string, string> {
   const members = new Map<string, string>()
   scanObject(text, 0, (key, start, end) => members.set(key, text.slice(start, end)))
@@ -57,26 +66,29 @@ export function objectOf(members: Iterable<readonly [key: string, text: string]>
   )
 }
 
-/** A text without escapes is its own canonical form, and most members of sets are such texts. */
+/**
+ * Matches an ASCII string without escapes. Such a string is already in canonical form, and most set
+ * members are of this kind.
+ */
 const PLAIN = /^"[ !#-[\]-~]*"$/
 
 /**
- * The same for equal values, however they are written: `1` and `1.0`, or objects with their keys in
- * another order.
+ * Returns a canonical text that is the same for equal values however they are written, such as `1`
+ * and `1.0`, or objects with their keys in a different order.
  */
 export function identityOf(text: string): string {
   return PLAIN.test(text) ? text : canonicalJson(parseJson(text))
 }
 
-/** Undefined for what is no number. */
+/** Parses a JSON number. Returns undefined if the text is not a number. */
 export function numberIn(text: string): number | bigint | undefined {
   const value = kindOf(text) === 'a number' ? parseJson(text) : undefined
   return typeof value === 'number' || typeof value === 'bigint' ? value : undefined
 }
 
 /**
- * A number that was written with a fraction keeps one. Undefined: the sum is larger than a number
- * can be.
+ * Adds `by` to a JSON number and returns the sum as JSON text. A number written as a float stays a
+ * float. Returns undefined if the sum overflows.
  */
 export function sumText(text: string, by: number): string | undefined {
   const value = numberIn(text) ?? 0

@@ -1,6 +1,6 @@
 /**
- * Operations on many entries: those of a namespace that this node holds, selected by a pattern and
- * by conditions.
+ * Bulk operations on the entries of a namespace. They apply to the entries that this node holds,
+ * selected by a pattern and by conditions.
  */
 import { type Before, type Env, heapPop, heapPush } from '../../../base/index.ts'
 import {
@@ -38,13 +38,16 @@ export interface NamespaceResult {
 interface Run extends NamespaceDeps {
   readonly operation: NamespaceOperation
   readonly options: CacheOptions
-  /** Those that are meant, in no order. */
+  /** Returns the entries that match the pattern and the conditions, in no particular order. */
   selected(): Promise<HeldEntry[]>
 }
 
 const SCANNED = 1_000
 const TOP = 10
-/** Values in one answer: a connection carries 20 MiB. */
+/**
+ * The maximum total size of the values in one backup reply. A connection carries messages of at
+ * most 20 MiB.
+ */
 const BACKUP_CHARACTERS_MAX = 4 * 2 ** 20
 
 const OPERATIONS: ReadonlyMap<string, (run: Run) => Promise<Partial<NamespaceResult>>> = new Map([
@@ -60,7 +63,7 @@ const OPERATIONS: ReadonlyMap<string, (run: Run) => Promise<Partial<NamespaceRes
 ])
 export const NAMESPACE_OPERATIONS: readonly string[] = [...OPERATIONS.keys()]
 
-/** What conditions can name, as in `{"ttl_remaining":{"$lt":60}}`. */
+/** The entry fields that conditions can refer to, as in `{"ttl_remaining":{"$lt":60}}`. */
 const MEMBERS: readonly (keyof HeldEntry)[] = [
   'access_count',
   'size_bytes',
@@ -68,7 +71,7 @@ const MEMBERS: readonly (keyof HeldEntry)[] = [
   'ttl_remaining',
 ]
 
-/** @throws CacheInputError (by way of the promise) */
+/** Runs a namespace operation. Rejects with `CacheInputError` if the operation is invalid. */
 export async function runOnNamespace(
   deps: NamespaceDeps,
   operation: NamespaceOperation,
@@ -88,7 +91,10 @@ const byKey: Before<HeldEntry> = (a, b) => a.key < b.key
 const byReads: Before<HeldEntry> = (a, b) =>
   a.access_count > b.access_count || (a.access_count === b.access_count && byKey(a, b))
 
-/** The first of many in an order: to sort them all would hold up the node. */
+/**
+ * Returns the first `max` entries in the given order. It uses a heap, because sorting all entries
+ * would block the node.
+ */
 function firstOf(
   entries: readonly HeldEntry[],
   max: number,
@@ -108,7 +114,10 @@ function firstOf(
   return first.sort((a, b) => (before(a, b) ? -1 : 1))
 }
 
-/** A part of a long list: `data` has the cursor of the part before, or an offset. */
+/**
+ * Returns one page of a long list. `data` contains the cursor returned with the previous page, or
+ * an offset.
+ */
 function pageOf(
   entries: readonly HeldEntry[],
   { data, max_entries: max }: NamespaceOperation,
@@ -139,7 +148,8 @@ async function clear(run: Run): Promise<Partial<NamespaceResult>> {
   const entries = await selected()
   const keys = (max === null ? entries : firstOf(entries, max, byKey)).map(({ key }) => key)
   if (isRehearsal) return { keys, count: keys.length }
-  // What only others hold goes as well.
+  // Clearing a whole namespace uses invalidation, which also removes the entries that only other
+  // nodes hold.
   if (pattern === '*' && max === null && conditions.text === '{}')
     await levels.invalidate(`${namespace}:*`, options)
   else {
@@ -151,7 +161,7 @@ async function clear(run: Run): Promise<Partial<NamespaceResult>> {
   return { count: keys.length, cleared_count: keys.length }
 }
 
-/** What is read most. */
+/** Lists the most frequently read entries. */
 async function top({ operation, selected }: Run): Promise<Partial<NamespaceResult>> {
   const entries = firstOf(await selected(), operation.max_entries ?? TOP, byReads)
   return { keys: entries.map(({ key }) => key), count: entries.length, entries }

@@ -1,12 +1,15 @@
 /**
- * What a client gives an operation on a structure. Different clients put the same thing in
- * different members.
+ * The operands of an operation on a data structure. Different clients send the same operand in
+ * different fields.
  */
 import { RawJson, type StructureOperation, sliceAt } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
 import { elementsOf, kindOf, membersOf, numberIn } from './json-parts.ts'
 
-/** Read when an operation asks for it: most need one or two. JSON stays text. */
+/**
+ * The operands of one operation. They are parsed on demand, because most operations need only one
+ * or two. JSON values stay text.
+ */
 export type Operands = ReturnType<typeof operandsOf>
 
 export function operandsOf(operation: StructureOperation) {
@@ -14,7 +17,9 @@ export function operandsOf(operation: StructureOperation) {
   const given = elementsOf(operation.values.text)
   const updates = membersOf(operation.field_updates.text)
 
-  /** A range is `[start, end]`, or an object that names its ends. */
+  /**
+   * Returns one bound of the range, which is either `[start, end]` or an object with named bounds.
+   */
   function bound(position: 0 | 1, ...names: readonly string[]): number | undefined {
     const kind = kindOf(range_spec.text)
     let text: string | undefined
@@ -33,26 +38,31 @@ export function operandsOf(operation: StructureOperation) {
   return {
     values: given as readonly string[],
     /**
-     * The first of the values.
-     * @throws CacheInputError when there is none
+     * The first element of `values`.
+     * @throws {CacheInputError} If `values` is empty.
      */
     get value(): string {
       const [first] = given
       if (first === undefined) throw new CacheInputError('the operation needs a value in values')
       return first
     },
-    /** The field of a map: named as such, or the first of the values. */
+    /**
+     * The name of a map field: the first of `fields`, otherwise the first key of `field_updates`,
+     * otherwise the first of `values`.
+     */
     get field(): string {
       const [field = updates.keys().next().value ?? textIn(given[0])] = fields
       if (field === undefined) throw new CacheInputError('the operation needs a field in fields')
       return field
     },
     fields,
-    /** Fields with what they become. */
+    /** The fields to update, with their new values. */
     updates: updates as ReadonlyMap<string, string>,
     scored: operation.scored_values.map(({ score, value }) => ({ member: value.text, score })),
     index,
-    /** How much to count: the index, or the first of the values, or 1. */
+    /**
+     * The amount for a counter operation: `index`, otherwise the first of `values`, otherwise 1.
+     */
     get amount(): number {
       const amount = index ?? (given[0] === undefined ? 1 : numberIn(given[0]))
       if (amount === undefined) throw new CacheInputError('the operation needs a number')
@@ -71,7 +81,7 @@ export function operandsOf(operation: StructureOperation) {
       ]
     },
     limit: operation.limit ?? undefined,
-    /** Members of other sets. */
+    /** The members of the other sets in a union, intersection or difference. */
     get others(): string[][] {
       const sets = sliceAt(operation.options.text, ['other_sets']) ?? '[]'
       const lists = kindOf(sets) === 'an array' ? elementsOf(sets) : []

@@ -1,28 +1,33 @@
 /**
- * Regular expressions of clients. JavaScript can try for ever to match a short one, so each try has
- * a time limit, which only `node:vm` can set.
+ * Runs regular expressions supplied by clients. Even a short expression can backtrack practically
+ * for ever, so each match has a timeout, which only `node:vm` can enforce.
  */
 import { runInThisContext } from 'node:vm'
 import { errorLine } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
 
-/** Nobody else is served meanwhile. */
+/** The timeout of one match. The node serves no other request while a match runs. */
 const TIME_MAX_MS = 100
 /**
- * How often a try is repeated that hardly ran in its time, because other programs had the
- * processor.
+ * The maximum number of attempts at a match. A match that timed out is retried if it got little CPU
+ * time because other processes were using the processor.
  */
 const TRIES_MAX = 5
 
-/** Of this thread. Node.js 22.18 measures only the whole process. */
+/**
+ * Returns the CPU usage of this thread. On Node.js 22.18, which cannot measure a thread, it returns
+ * that of the whole process.
+ */
 function cpuUsage(since?: NodeJS.CpuUsage): NodeJS.CpuUsage {
   const newer: { threadCpuUsage?: typeof process.cpuUsage; pid: number } = process
   return newer.threadCpuUsage?.(since) ?? process.cpuUsage(since)
 }
 
 /**
- * Returns whether an expression, with the flag `u`, matches anywhere in a text.
- * @throws CacheInputError for what is no expression, and later when a text takes too long
+ * Returns a function that tests whether the expression, with the `u` flag, matches anywhere in a
+ * string.
+ * @throws {CacheInputError} If the expression is invalid. The returned function throws the same
+ *   error if a match times out.
  */
 export function compilePattern(source: string): (text: string) => boolean {
   const run = (text: string, triesLeft = TRIES_MAX - 1): boolean => {

@@ -1,4 +1,4 @@
-/** The kinds of structures: how each is stored, and what its operations answer. */
+/** The kinds of data structures: how each is stored, and what its operations return. */
 import { compareCodePoints, encodeJson, RawJson } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
 import {
@@ -13,7 +13,7 @@ import {
 } from './json-parts.ts'
 import type { Operands } from './operands.ts'
 
-/** What an operation answers, and whether it has changed the structure. */
+/** The result of an operation, and whether it changed the structure. */
 export interface Done {
   readonly value: unknown
   readonly isChanged?: true
@@ -24,8 +24,9 @@ type Operations<S> = Readonly<Record<string, (structure: S, operands: Operands) 
 
 export interface StructureKind<S = unknown> {
   /**
-   * @param text of the stored value.
-   * @throws CacheInputError for one of another kind
+   * Parses a stored value into the structure.
+   * @param text The JSON text of the stored value.
+   * @throws {CacheInputError} If the value is of another kind.
    */
   read(text: string): S
   readonly empty: string
@@ -56,7 +57,7 @@ const OF_LISTS: Operations<unknown[]> = {
   },
 }
 
-/** Structures that are stored as the list of their members. */
+/** Defines a kind of structure that is stored as a JSON array of its members. */
 function listed(operations: Operations<string[]>): StructureKind<string[]> {
   return {
     read: (text) => elementsOf(stored(text, 'an array')),
@@ -76,7 +77,7 @@ function addAll(members: string[], more: readonly string[]): void {
   for (const member of more) members.push(member)
 }
 
-/** Each member once. */
+/** Removes duplicate members. The result is keyed by each member's canonical form. */
 function distinct(members: readonly string[]): Map<string, string> {
   return new Map(members.map((member) => [identityOf(member), member]))
 }
@@ -120,8 +121,8 @@ const set = listed({
 })
 
 /**
- * Takes out one element.
- * @param place from the end if negative
+ * Removes one element and returns it.
+ * @param place The element's index. A negative index counts from the end.
  */
 function taken(elements: string[], place: number, whenEmpty: string): Done {
   if (elements.length === 0) return failed(whenEmpty)
@@ -190,7 +191,10 @@ const stack = listed({
 
 type Fields = Map<string, string>
 
-/** Changes a field; a dotted path leads into objects, unless there is a field of that very name. */
+/**
+ * Changes a field. A dotted path addresses a nested object, unless a field with exactly that name
+ * exists.
+ */
 function setPath(fields: Fields, path: string, change: (old: string | undefined) => string): void {
   const dot = fields.has(path) ? -1 : path.indexOf('.')
   if (dot < 0) {
@@ -209,7 +213,10 @@ function added(old: string | undefined, by: number): string {
   return sum
 }
 
-/** `{"operation":"increment","value":2}` in the place of a new value counts up the old one. */
+/**
+ * Returns the new value of a field. An update of the form `{"operation":"increment","value":2}`
+ * increments the old value instead of replacing it.
+ */
 function updated(old: string | undefined, update: string): string {
   const members = kindOf(update) === 'an object' ? membersOf(update) : undefined
   if (members?.size !== 2 || members.get('operation') !== '"increment"') return update
@@ -264,7 +271,7 @@ const map: StructureKind<Fields> = {
       const removed = unwanted.filter((field) => fields.delete(field)).length
       return removed === 0 ? answer(0) : changed(removed)
     },
-    /** Answers with the new value of the last one. */
+    /** Increments one or more fields, and returns the new value of the last one. */
     increment_field(fields, { field, updates, values }) {
       let last = ''
       const steps = updates.size > 0 ? updates : new Map([[field, values[0] ?? '1']])
@@ -316,7 +323,7 @@ interface Scored {
   readonly score: number
 }
 
-/** By score, then by member. */
+/** Compares by score, then by member. */
 function inOrder(a: Scored, b: Scored): number {
   return a.score - b.score || compareCodePoints(identityOf(a.member), identityOf(b.member))
 }
@@ -390,7 +397,7 @@ const sortedSet: StructureKind<Scored[]> = {
   },
 }
 
-/** By their names on the wire. */
+/** All kinds of structures, keyed by their names in the wire protocol. */
 export const STRUCTURES: ReadonlyMap<string, StructureKind> = new Map(
   Object.entries({
     set,

@@ -1,4 +1,7 @@
-/** Operations on a part of an entry: a set, list, map, counter, sorted set, queue or stack. */
+/**
+ * The result of an operation on an entry that holds a data structure: a set, list, map, counter,
+ * sorted set, queue or stack.
+ */
 import { keptValue, parseJson, type StructureOperation } from '../../../wire/index.ts'
 import type { Copy } from '../copies/copy.ts'
 import type { Change } from '../levels.ts'
@@ -9,14 +12,17 @@ export interface StructureResult {
   readonly success: boolean
   readonly value: unknown
   readonly changed: boolean
-  /** After the operation. */
+  /** The size of the structure after the operation. */
   readonly size: number
-  /** Whether there was an entry before it. */
+  /** Whether the entry existed before the operation. */
   readonly exists: boolean
   readonly error_message: string | null
 }
 
-/** Why there is no such operation; undefined: there is. */
+/**
+ * Returns an error message if the structure type or the operation is not supported, otherwise
+ * undefined.
+ */
 export function structureProblem({
   operation,
   structure_type: type,
@@ -29,9 +35,9 @@ export function structureProblem({
 }
 
 /**
- * What an operation does with the entry it finds.
- * @param wanted one without a {@link structureProblem}
- * @throws CacheInputError when the entry is of another kind
+ * Returns a function that applies a structure operation to the current entry.
+ * @param wanted An operation for which {@link structureProblem} reports no problem.
+ * @throws {CacheInputError} From the returned function, if the entry holds another kind of value.
  */
 export function structureChange(
   wanted: StructureOperation,

@@ -1,4 +1,6 @@
-/** A copy of an entry, as one node holds it, and which of two copies is newer. */
+/**
+ * A copy of an entry as one node holds it, and the rules that decide which of two copies is newer.
+ */
 import type { Clock, VectorClock } from '../../../base/index.ts'
 import {
   type CacheKey,
@@ -9,29 +11,33 @@ import {
 
 export interface Copy {
   readonly key: CacheKey
-  /** Undefined: the entry was deleted, which nodes that still have a value learn from this copy. */
+  /**
+   * The value, or undefined if this copy is a tombstone. A tombstone tells nodes that still have a
+   * value that the entry was deleted.
+   */
   readonly value: RawJson | undefined
   readonly metadata: CacheMetadata
   /**
-   * Unix seconds; always later than what the writer had seen of this entry, whatever its clock
-   * says.
+   * The time of the write, in Unix seconds. It is always later than any write of this entry that
+   * the writer had seen, even if the writer's clock is behind.
    */
   readonly writtenAt: number
-  /** For nodes that compare by it. */
+  /** The vector clock, kept for nodes that use it to compare copies. */
   readonly clock: VectorClock
-  /** URL of the node that wrote it. */
+  /** The URL of the node that wrote the copy. */
   readonly writer: string
   /**
-   * When it was written, in the monotonic time of this process. Undefined: {@link writtenAt} is all
-   * that is known.
+   * When the copy was written, in this process's monotonic time. If undefined, only
+   * {@link writtenAt} is known.
    */
   readonly bornMs?: number | undefined
 }
 
 /**
- * What each write makes. V8 puts object literals into the old generation once it has seen many of
- * them survive, and there each would keep its value until the next full collection. It does not do
- * so with what a constructor makes.
+ * The copy that each write allocates. This is a class because of garbage collection: once V8 has
+ * seen many objects from one literal survive, it allocates further ones in the old generation,
+ * where each would retain its value until the next full collection. V8 does not do this for objects
+ * created by a constructor.
  */
 export class NewCopy implements Copy {
   readonly key: CacheKey
@@ -61,19 +67,20 @@ export class NewCopy implements Copy {
   }
 }
 
-/** What the next writer of an entry has to know of a copy. */
+/** The parts of a copy that the next writer of the entry needs. */
 export type Stamp = Pick<Copy, 'writtenAt' | 'clock'>
 
-/** What says when a copy was written. */
+/** The parts of a copy that say when it was written. */
 export type Dated = Pick<Copy, 'bornMs' | 'writtenAt'>
 
-/** What says whether a copy is meant, where many are removed. */
+/** The parts of a copy that decide whether a bulk removal applies to it. */
 export type DatedKey = Dated & Pick<Copy, 'key'>
 
 /**
- * A total order, so that nodes end with the same copy in whatever order they get them. Vector
- * clocks alone leave copies unordered, and mixed with time they could go in a circle; time suffices
- * because {@link Copy.writtenAt} follows what its writer had seen.
+ * Returns whether `a` is newer than `b`. This is a total order, so nodes converge on the same copy
+ * whatever order the copies arrive in. Vector clocks alone leave some copies unordered, and
+ * combining them with time could create cycles. Time alone is enough, because
+ * {@link Copy.writtenAt} is later than every write that the writer had seen.
  */
 export function isNewer(a: Copy, b: Copy, clock: Clock): boolean {
   const difference = compareTimes(a, b, clock)
@@ -82,59 +89,65 @@ export function isNewer(a: Copy, b: Copy, clock: Clock): boolean {
   return compareCodePoints(a.value?.text ?? '', b.value?.text ?? '') > 0
 }
 
-/** Nodes know of each other's changes that are ahead by less, so their writes follow them. */
+/**
+ * How far ahead of this node's clock a timestamp may be and still be trusted. Nodes know about each
+ * other's changes that are ahead by less than this, so they order their own writes after them.
+ */
 const AHEAD_SECONDS_MAX = 1_800
 
 /**
- * When a copy was written, for comparing it with others. Unix seconds
+ * Returns the time of a copy to use when comparing it with others, in Unix seconds.
  *
- * A copy that was written while a clock was far ahead would win over all that is written once the
- * clock is right. So it counts as written when it was by the clock of this node.
+ * A copy written while a clock was far ahead would win over everything written after that clock is
+ * corrected. Such a copy therefore counts as written at the time that this node's clock gives for
+ * it.
  */
 export function countedAt(copy: Dated, clock: Clock): number {
   const bornAt = clock.wall() - ageSeconds(copy, clock)
   return copy.writtenAt - bornAt > AHEAD_SECONDS_MAX ? bornAt : copy.writtenAt
 }
 
-/** Positive: a was written later than b. */
+/**
+ * Compares the write times of two copies. The result is positive if `a` was written later than `b`.
+ */
 export function compareTimes(a: Dated, b: Dated, clock: Clock): number {
   const difference = a.writtenAt - b.writtenAt
   if (difference === 0) return 0
   const [earlier, later] = difference > 0 ? [b, a] : [a, b]
   const laterAt = countedAt(later, clock)
-  // Of two that were far ahead, the clocks of their writers know the order better than the way
-  // here.
+  // The raw timestamps decide if the later one is trusted, and also if both were far ahead. In that
+  // case the writers' clocks give a better order than local times, which include the transit delay.
   if (laterAt === later.writtenAt || countedAt(earlier, clock) !== earlier.writtenAt)
     return difference
   return difference > 0 ? laterAt - earlier.writtenAt : earlier.writtenAt - laterAt
 }
 
 /**
- * Smaller than any pause between two writes, and larger than the precision of Unix seconds as a
- * number.
+ * The step between consecutive timestamps. It is shorter than any interval between two writes, but
+ * large enough to change a floating-point number of Unix seconds.
  */
 const STEP_SECONDS = 1e-6
 
 /**
- * When a write happens that follows another one.
- * @param seen its time; 0: none
+ * Returns the timestamp for a write that must be ordered after another one.
+ * @param seen The time of the other write, or 0 if there is none.
  */
 export function timeAfter(now: number, seen: number): number {
   return Math.max(now, seen + STEP_SECONDS)
 }
 
 /**
- * The same for all that one node writes. What it wrote while its clock was far ahead does not
- * count.
- * @param last time of its latest write
+ * Like {@link timeAfter}, but also orders the write after all earlier writes of this node. Writes
+ * made while the node's clock was far ahead are ignored.
+ * @param last The time of the node's latest write.
  */
 export function timeAfterLast(now: number, last: number, seen = 0): number {
   return timeAfter(now, last - now > AHEAD_SECONDS_MAX ? seen : Math.max(last, seen))
 }
 
 /**
- * How long ago a copy was written. The wall clock may have been set since, or differ from that of
- * the writer. So it counts only where nothing else is known.
+ * Returns how long ago a copy was written. The wall clock is used only if no monotonic time is
+ * known, because it may have been adjusted since the write or may differ from the writer's clock.
  */
 export function ageSeconds({ bornMs, writtenAt }: Dated, clock: Clock): number {
   return bornMs === undefined
@@ -142,12 +155,15 @@ export function ageSeconds({ bornMs, writtenAt }: Dated, clock: Clock): number {
     : (clock.monotonic() - bornMs) / 1000
 }
 
-/** The same as the moment of its writing, in the monotonic time of this process. */
+/** Returns when a copy was written, in this process's monotonic time. */
 export function bornMsOf(copy: Dated, clock: Clock): number {
   return copy.bornMs ?? clock.monotonic() - ageSeconds(copy, clock) * 1000
 }
 
-/** Negative: its time to live is over. Null: it does not expire. */
+/**
+ * Returns the remaining time to live in seconds. The result is negative if the copy has expired,
+ * and null if it never expires.
+ */
 export function secondsLeft(copy: Copy, clock: Clock): number | null {
   const { ttl_seconds: ttl } = copy.metadata
   return ttl === null ? null : ttl - ageSeconds(copy, clock)

@@ -1,24 +1,31 @@
 /**
- * Why entries are not here any more, for as many of the latest as there is room for.
+ * Records why entries left the cache, for as many recent removals as fit.
  *
- * A full cache loses an entry with each write. What is known of such is a few numbers outside of
- * the heap, found by the hash of the key: objects that live for seconds only would be the most
- * expensive garbage.
+ * A full cache evicts an entry on every write. Each eviction is therefore recorded as a few numbers
+ * outside the heap, indexed by the hash of the key. Objects that live for only a few seconds would
+ * be the most expensive kind of garbage to collect.
  */
 import { hash64 } from '../../../base/index.ts'
 import type { Departure } from './copies.ts'
 
-/** Reasons without anybody who removed the entry, and the limit that did. */
+/** The reasons for automatic removals, each with the limit that causes it. */
 const LIMITS = [
   ['expired', 'ttl_seconds'],
   ['evicted_by_count', 'the number of entries'],
   ['evicted_by_memory', 'cache_capacity_mb'],
 ] as const
-/** Of {@link LIMITS}, plus 1, in the lowest bits of a hash. */
+/**
+ * The mask for the lowest bits of a stored hash, which hold the index into {@link LIMITS} plus 1.
+ */
 const REASON_BITS = 3
-/** Places for one hash, side by side in a cache line. */
+/**
+ * The number of slots in which one hash may be stored. They are adjacent and fill one cache line.
+ */
 const WAYS = 4
-/** Of a place, in parts of 4 and of 8 bytes: the hash in two, and the time. */
+/**
+ * The size of a slot in 4-byte units (`PARTS`) and in 8-byte units (`NUMBERS`). A slot holds the
+ * two halves of the hash, and the time.
+ */
 const PARTS = 4
 const NUMBERS = 2
 
@@ -28,7 +35,7 @@ export class Departures {
   readonly #times: Float64Array
   readonly #hashes: Int32Array
 
-  /** @param max that are known at least, nearly always */
+  /** @param max The minimum number of recent removals that are remembered in nearly all cases. */
   constructor(max: number) {
     this.#removed = new RemovedEntries(max)
     const places = 2 ** Math.ceil(Math.log2(WAYS * max))
@@ -67,7 +74,7 @@ export class Departures {
     )
   }
 
-  /** The place of a hash, or the one that was written longest ago. */
+  /** Returns the slot that holds a hash or, if none does, the oldest of its candidate slots. */
   #placeOf(high: number, low: number): number {
     const first = WAYS * (high & this.#mask)
     let place = first
@@ -80,14 +87,15 @@ export class Departures {
   }
 }
 
-/** Of the keys, on average. */
+/** The average number of characters allowed per remembered key. */
 const CHARACTERS_EACH = 500
 
-/** Those that somebody removed. */
+/** Records entries that were explicitly deleted or invalidated. */
 class RemovedEntries {
   readonly #max: number
   /**
-   * Takes new ones. When it is full it replaces the elder one, so that forgetting costs nothing.
+   * The generation that receives new records. When it is full it replaces the older generation, so
+   * dropping old records costs nothing.
    */
   #younger = new Map<string, Departure>()
   #elder = new Map<string, Departure>()

@@ -6,8 +6,10 @@ type Expiring = Pick<LocalCache<unknown>, 'expire'>
 const EVERY_MS = 1_000
 
 /**
- * Removes entries whose time is over. They may be thousands at once, which must not hold up calls.
- * @param max of each cache a second; entries that are written make room for themselves
+ * Periodically removes expired entries. Thousands may expire at once, so the work runs in time
+ * slices to avoid delaying calls.
+ * @param max The maximum number of removals per cache per second. Writes do not depend on these
+ *   removals, because they make room for themselves.
  */
 export function removeExpired(
   env: Pick<Env, 'clock' | 'timers'>,

@@ -1,11 +1,11 @@
 /**
- * A text that is joined from bytes of many values. To make a text of each one first would take
- * three times as long.
+ * Builds one string from the bytes of many values. Decoding each value into a string first would
+ * take three times as long.
  */
 import { Buffer } from 'node:buffer'
 
 const BYTES_MIN = 64 * 1024
-/** Once a long text was joined, its room is given back. */
+/** A buffer that has grown beyond this size is released once its text has been taken. */
 const BYTES_MAX = 2 ** 20
 const UTF8_BYTES_MAX = 3
 
@@ -13,18 +13,18 @@ export class JoinedText {
   #bytes = Buffer.allocUnsafeSlow(BYTES_MIN)
   #length = 0
 
-  /** Begins anew, whatever is there. */
+  /** Discards the current contents. */
   clear(): void {
     this.#length = 0
   }
 
-  /** @param code of a character below 128 */
+  /** @param code The code of an ASCII character (below 128). */
   addCharacter(code: number): void {
     this.#reserve(1)
     this.#bytes[this.#length++] = code
   }
 
-  /** @param text also one with characters of several bytes */
+  /** @param text Any string, including one with multi-byte characters. */
   add(text: string): void {
     this.#reserve(UTF8_BYTES_MAX * text.length)
     this.#length += this.#bytes.write(text, this.#length)
@@ -35,7 +35,7 @@ export class JoinedText {
     this.#length += from.copy(this.#bytes, this.#length, start, end)
   }
 
-  /** The whole text; the next one begins. */
+  /** Returns the whole text and resets the buffer for the next one. */
   take(): string {
     const text = this.#bytes.toString('utf8', 0, this.#length)
     this.#length = 0

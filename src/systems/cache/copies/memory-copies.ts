@@ -1,6 +1,6 @@
 /**
- * Copies in memory, and traces of deleted ones: without them a node that was away would bring
- * deleted entries back.
+ * Holds copies in memory, along with tombstones for deleted entries. Without tombstones, a node
+ * that had been unreachable would bring deleted entries back.
  */
 import { type Cancel, type Env, inTimeSlices } from '../../../base/index.ts'
 import { type CacheLevel, type CacheMetadata, missingVersion } from '../../../wire/index.ts'
@@ -40,24 +40,27 @@ import {
 } from './packed-copy.ts'
 
 /**
- * Share of the limit that entries fill; the rest is for traces, and for what the garbage collector
- * has not cleared away yet.
+ * The fraction of the memory limit that entries may fill. The rest is for tombstones and for
+ * garbage that has not been collected yet.
  */
 const ENTRIES_SHARE = 0.8
-/** One trace for as many bytes of the limit, and one reason why an entry left. */
+/**
+ * The share of the memory limit, in bytes, for which one tombstone and one removal record are
+ * allowed.
+ */
 const BYTES_PER_TRACE = 16_000
 const TRACES_MIN = 1_000
-/** On average. Usual keys take half of it. */
+/** The average size allowed per tombstone. A tombstone with a typical key takes half of this. */
 const TRACE_BYTES_MAX = 1_000
-/** In a second. */
+/** The maximum number of expired entries that are removed per second. */
 const EXPIRED_MAX = 5_000
 
-/** More would push each other out of the processor's cache. */
+/** The maximum number of keys to prefetch. More would evict each other from the CPU cache. */
 const PREFETCHED_MAX = 256
 
 /**
- * What {@link Copies} do are fields here, so that others can take over all but some: `{ ...copies,
- * keep }`.
+ * The in-memory implementation of {@link Copies}. Its methods are instance fields, so that a
+ * wrapper can reuse them and override only some: `{ ...copies, keep }`.
  */
 export class MemoryCopies implements Copies {
   readonly downMs = 0
@@ -69,21 +72,21 @@ export class MemoryCopies implements Copies {
   readonly #traces: PackedTable<HeldCopy, Origin>
   readonly #tombstones: LocalCache<HeldCopy>
   readonly #departures: Departures
-  /** Who removes entries now. */
+  /** The node responsible for the removal in progress. */
   #remover = ''
   #evictedUnread = 0
-  /** Of the keys that were prefetched last. */
+  /** The hashes of the most recently prefetched keys. */
   readonly #hashes = new Int32Array(PREFETCHED_MAX)
   readonly #scratch = new Int32Array(PREFETCHED_MAX)
-  /** Of the latest write that {@link rewrite} made. */
+  /** The origin and metadata of the latest write made by {@link rewrite}. */
   #usualOrigin: Origin | undefined
   #usualMetadata: CacheMetadata | undefined
   #cancel: Cancel = () => {}
 
   /**
-   * @param bytesMax that all of it may take in memory
-   * @param notifications hear of each entry that makes room for others
-   * @param tombstoneSeconds how long deletions are remembered
+   * @param bytesMax The total memory limit.
+   * @param notifications Notified of each entry that is evicted to make room for others.
+   * @param tombstoneSeconds How long deletions are remembered.
    */
   constructor(
     { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
@@ -95,7 +98,7 @@ export class MemoryCopies implements Copies {
     this.#tombstoneSeconds = tombstoneSeconds
     this.#notifications = notifications
     const tracesMax = Math.max(TRACES_MIN, Math.floor(bytesMax / BYTES_PER_TRACE))
-    /** There is never room for as many. */
+    /** This is only an upper bound: the memory limit is always reached first. */
     const entriesMax = Math.ceil(bytesMax / HELD_BYTES_MIN)
     const codec = createCopyCodec()
     this.#table = new PackedTable(codec, random.int(2 ** 32), entriesMax)
@@ -147,7 +150,9 @@ export class MemoryCopies implements Copies {
 
   readonly stamp = (text: string): Stamp | undefined => this.#part(text, heldStamp)
 
-  /** @param receivedMs when it first came to this node, monotonic; default: now */
+  /**
+   * @param receivedMs When the copy first arrived on this node, in monotonic time. Defaults to now.
+   */
   readonly keep = (
     copy: Copy,
     levels: ReadonlySet<CacheLevel>,
@@ -164,8 +169,8 @@ export class MemoryCopies implements Copies {
       return 'stored'
     }
     if (sizeBytes > this.#entries.bytesMax) {
-      // What a newer one replaces elsewhere is out of date here; what was written here in vain
-      // leaves all as it was.
+      // If the oversized copy came from another node, it has replaced the value there, so the local
+      // value is stale. A rejected local write changes nothing.
       if (from !== undefined) this.#remove(text, from)
       return 'too_large'
     }
@@ -199,7 +204,7 @@ export class MemoryCopies implements Copies {
     return true
   }
 
-  /** @param startedMs what came later stays, monotonic; default: now */
+  /** @param startedMs Copies that arrived after this monotonic time are kept. Defaults to now. */
   readonly drop = async (
     matches: (copy: DatedKey) => boolean,
     by: string,
@@ -245,7 +250,7 @@ export class MemoryCopies implements Copies {
 
   readonly stop = (): void => this.#cancel()
 
-  /** A part of what is held, without making the rest of it. */
+  /** Decodes one part of an entry or tombstone without building the whole copy. */
   #part<T>(text: string, decode: (place: Place, text: string, origin: Origin) => T): T | undefined {
     const slot = this.#entries.find(text)
     if (slot !== NONE) return this.#table.read(slot, text, decode)
@@ -261,12 +266,15 @@ export class MemoryCopies implements Copies {
     return difference < 0 || (difference === 0 && !isNewer(copy, this.peek(text) as Copy, clock))
   }
 
-  /** Undefined: the key was not prefetched. */
+  /** Returns the hash of a prefetched key, or undefined if the key was not prefetched. */
   #hashAt(number: number): number | undefined {
     return number < PREFETCHED_MAX ? this.#hashes[number] : undefined
   }
 
-  /** Most writes are like the one before. */
+  /**
+   * Returns whether a write leaves the entry's origin unchanged. The last match is cached, because
+   * most writes resemble the previous one.
+   */
   #isUsual(origin: Origin, write: PlainWrite): boolean {
     if (
       origin === this.#usualOrigin &&
@@ -285,7 +293,7 @@ export class MemoryCopies implements Copies {
     return { copy, level: 'L1', receivedMs, accesses }
   }
 
-  /** Unless its time is over. */
+  /** Stores an entry, or deletes the key if the entry has already expired. */
   #put(text: string, entry: HeldCopy, sizeBytes: number): void {
     const { computation_cost_ms: costMs, dependencies } = entry.copy.metadata
     const ttlSeconds = secondsLeft(entry.copy, this.#env.clock)
@@ -314,12 +322,15 @@ export class MemoryCopies implements Copies {
   }
 }
 
-/** Without a storage its level is in memory too. */
+/** Returns whether the levels refer to memory. On a node without a storage, L2 is in memory too. */
 function isMeant(levels: ReadonlySet<CacheLevel>): boolean {
   return levels.has('L1') || levels.has('L2')
 }
 
-/** Whether a copy that was here when the removal began, or what it was computed from, matches. */
+/**
+ * Returns whether a bulk removal applies to a copy: the copy was here when the removal began, and
+ * either its own key or one of its dependencies matches.
+ */
 export function isDropped(
   held: HeldKey,
   matches: (copy: DatedKey) => boolean,

@@ -1,4 +1,7 @@
-/** What a node keeps, by its settings: in memory alone, or in its storage too. */
+/**
+ * Creates a node's store of copies according to its settings: either in memory only, or backed by
+ * the node's storage.
+ */
 import type { SystemHost } from '../../contract/index.ts'
 import type { Notifications } from '../events/notifications.ts'
 import { HELD_SECONDS } from '../fabric/changes.ts'
@@ -6,12 +9,12 @@ import type { Copies } from './copies.ts'
 import { MemoryCopies } from './memory-copies.ts'
 import { StoredCopies } from './stored-copies.ts'
 
-/** Share of `cache_capacity_mb` for what is known of stored copies. */
+/** The fraction of `cache_capacity_mb` that is reserved for the index of stored copies. */
 const INDEX_SHARE = 0.2
-/** Of texts in the storage. */
+/** The maximum total size of the texts in the storage. */
 const STORED_BYTES_MAX = 1_000 * 2 ** 20
 
-/** @param share of `cache_capacity_mb` that they may take */
+/** @param share The fraction of `cache_capacity_mb` that the copies may use. */
 export function createNodeCopies(
   { env, nodeId, settings, storage }: SystemHost,
   share: number,

@@ -1,6 +1,7 @@
 /**
- * A copy as it lies in memory: its numbers, key and value as bytes, and one object for all that was
- * written to the same namespace by the same node in the same way.
+ * The packed in-memory layout of a copy. Its numbers, key and value are stored as bytes. The
+ * remaining fields are in one object, shared by all copies that the same node wrote to the same
+ * namespace with the same metadata.
  */
 import { copiedText, type VectorClock } from '../../../base/index.ts'
 import { type CacheKey, type CacheMetadata, RawJson } from '../../../wire/index.ts'
@@ -8,10 +9,10 @@ import { type Codec, type Place, packedBytes } from '../engine/packed-table.ts'
 import type { PlainWrite } from './copies.ts'
 import { type Copy, type Dated, type DatedKey, NewCopy, type Stamp } from './copy.ts'
 
-/** A class for the same reason as {@link NewCopy}. */
+/** A copy with its local timestamps. This is a class for the same reason as {@link NewCopy}. */
 export class HeldCopy {
   readonly copy: Copy
-  /** When it came here, monotonic. */
+  /** When the copy arrived on this node, in monotonic time. */
   readonly receivedMs: number
   /** See {@link Copy.bornMs}. */
   readonly bornMs: number
@@ -23,40 +24,43 @@ export class HeldCopy {
   }
 }
 
-/** What copies have in common. */
+/** The fields that many copies have in common and therefore share. */
 export interface Origin {
   readonly namespace: string
   readonly version: string
   readonly tags: readonly string[]
   readonly writer: string
-  /** Undefined: of the writer alone. */
+  /** The vector clock, or undefined if it contains only the writer's counter. */
   readonly clock: VectorClock | undefined
-  /** For clocks of the writer alone. */
+  /** The template for building a vector clock that contains only the writer's counter. */
   readonly blankClock: VectorClock
-  /** Without cost and time to live, which differ. */
+  /** The metadata without the cost and the time to live, which differ between copies. */
   readonly metadata: CacheMetadata
 }
 
-// Places of the numbers.
+// The positions of the numbers in a packed copy.
 const WRITTEN_AT = 0
 const RECEIVED_MS = 1
 const COST_MS = 2
-/** No number: it does not expire. */
+/** This number is NaN if the copy does not expire. */
 const TTL_SECONDS = 3
-/** The writer's count, where its clock has no other. */
+/** The writer's counter, used if the vector clock has no other counters. */
 const COUNTER = 4
 const BORN_MS = 5
 const NUMBERS = 6
 
-/** Origins that are found again: writers, times namespaces. */
+/**
+ * The maximum number of origins cached for reuse. There is one for each combination of writer and
+ * namespace.
+ */
 const ORIGINS_MAX = 10_000
 
 export function createCopyCodec(): Codec<HeldCopy, Origin> {
-  /** The latest by writer and namespace. */
+  /** The latest origin for each writer and namespace. */
   let origins = new Map<string, Map<string, Origin>>()
   let count = 0
 
-  /** Most copies are like the one before. */
+  /** The most recently used origin. Most copies have the same origin as the previous one. */
   let latest: Origin | undefined
 
   function originOf(copy: Copy): Origin {
@@ -69,7 +73,8 @@ export function createCopyCodec(): Codec<HeldCopy, Origin> {
     const known = origins.get(writer)?.get(key.namespace)
     if (known !== undefined && isFrom(known, copy)) return known
     const origin = newOrigin(copy)
-    // Others would not find one that hardly any other entry shares.
+    // An origin with tags, a full vector clock or dependencies is not cached, because other entries
+    // are unlikely to share it.
     if (
       origin.tags.length > 0 ||
       origin.clock !== undefined ||
@@ -132,7 +137,7 @@ function numberAt({ at, numbers }: Place, number: number): number {
 
 function clockIn(place: Place, { blankClock, clock, writer }: Origin): VectorClock {
   if (clock !== undefined) return clock
-  // Several times as fast as a literal with a computed key.
+  // Copying the template is several times faster than an object literal with a computed key.
   const own: Record<string, number> = { ...blankClock }
   own[writer] = numberAt(place, COUNTER)
   return own
@@ -143,8 +148,8 @@ export function receivedMsIn(place: Place): number {
 }
 
 /**
- * Of the next write, where nothing else changes.
- * @param nowMs monotonic
+ * Updates the timestamps and the counter of a packed copy for an in-place write.
+ * @param nowMs The current monotonic time.
  */
 export function stampIn(
   { at, numbers }: Place,
@@ -158,7 +163,10 @@ export function stampIn(
   numbers[at + COUNTER] = counter
 }
 
-/** Whether a write that follows a copy can leave its cost and its time to live as they are. */
+/**
+ * Returns whether a write can leave the packed copy's cost and time to live unchanged. This
+ * requires that the costs are equal and that neither has a time to live.
+ */
 export function isAsCostly(
   place: Place,
   { computation_cost_ms: costMs, ttl_seconds: ttl }: CacheMetadata,
@@ -170,7 +178,7 @@ export function isAsCostly(
   )
 }
 
-/** Whether a write to an entry leaves all as it is that copies have in common. */
+/** Returns whether a write to an entry leaves all fields of the entry's shared origin unchanged. */
 export function isSameOrigin(
   origin: Origin,
   { metadata, namespaceLength, writer }: PlainWrite,
@@ -194,7 +202,7 @@ export function writtenAtIn(place: Place): number {
   return numberAt(place, WRITTEN_AT)
 }
 
-/** The text of the value; empty: it was deleted. */
+/** Returns the JSON text of the value, which is empty for a tombstone. */
 function valueIn({ bytes, textEnd, textStart }: Place): string {
   return bytes.toString('utf8', textStart, textEnd)
 }
@@ -204,7 +212,10 @@ function keyIn(text: string, origin: Origin): CacheKey {
   return { namespace, identifier: identifierIn(text, origin), version, tags }
 }
 
-/** @param text of the whole key */
+/**
+ * Extracts the identifier from a key.
+ * @param text The full text of the key.
+ */
 export function identifierIn(
   text: string,
   { namespace, version }: Pick<CacheKey, 'namespace' | 'version'>,
@@ -216,9 +227,9 @@ export function heldStamp(place: Place, _text: string, origin: Origin): Stamp {
   return { writtenAt: numberAt(place, WRITTEN_AT), clock: clockIn(place, origin) }
 }
 
-/** A copy without its value, which is most of the work of reading one. */
+/** A copy without its value. Decoding the value is most of the cost of reading a copy. */
 export interface HeldKey extends DatedKey {
-  /** Monotonic. */
+  /** When the copy arrived on this node, in monotonic time. */
   readonly receivedMs: number
   readonly dependencies: readonly CacheKey[]
 }
@@ -234,19 +245,20 @@ export function heldKey(place: Place, text: string, origin: Origin): HeldKey {
 }
 
 /**
- * What an entry takes in the arrays of its cache, which are up to twice as long as they have to be.
+ * The memory that an entry uses in its cache's arrays, which can be up to twice as long as
+ * necessary.
  */
 const ENTRY_BYTES = 200
-/** A tag, a region, a count of another node. */
+/** The memory used by one tag, one region, or one vector clock counter of another node. */
 const PART_BYTES = 200
 const DEPENDENCY_BYTES = 1_000
 
-/** No entry takes less. */
+/** The minimum memory used by an entry. */
 export const HELD_BYTES_MIN = ENTRY_BYTES + packedBytes(NUMBERS * 8 + 1)
 
 /**
- * What it takes in memory.
- * @param text of its key
+ * Estimates the memory that a copy uses.
+ * @param text The text of the copy's key.
  */
 export function heldBytes(text: string, { clock, key, metadata, value, writer }: Copy): number {
   const parts =
@@ -307,7 +319,7 @@ function newOrigin({ clock, key, metadata, writer }: Copy): Origin {
     namespace: copiedText(key.namespace),
     version: copiedText(key.version),
     tags: copiedTexts(key.tags),
-    // The name of the member: access by it is fastest.
+    // Use the string that serves as the property name, because property access with it is fastest.
     writer: Object.keys(blankClock)[0] as string,
     clock: isOfWriter(clock, writer) ? undefined : clock,
     blankClock,

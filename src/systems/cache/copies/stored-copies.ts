@@ -1,14 +1,14 @@
 /**
- * Copies in the node's storage (L2), beside those in memory: they survive a restart, and there may
- * be far more of them.
+ * Keeps copies in the node's storage (L2) in addition to those in memory. Stored copies survive a
+ * restart, and there may be far more of them.
  *
- * What is stored is known in memory without its values, so that a miss asks no disk, and an older
- * copy never replaces a newer one. Small values lie with what is known of them, large ones apart: a
- * restart reads the former only.
+ * An in-memory index describes the stored copies without their values, so a miss needs no disk
+ * access and an older copy never replaces a newer one. A small value is stored in the same row as
+ * its metadata, and a large value in a separate row. A restart reads only the metadata rows.
  *
- * The storage has a time of its own, in which entries expire. It begins as that of the wall clock
- * and does not jump when that is set. From one run to the next it goes on by what the wall clock
- * says, and never back.
+ * Entries expire by the storage's own clock, called storage time. It starts at the wall clock's
+ * time, but does not jump when the wall clock is adjusted. Between two runs it advances by the
+ * elapsed wall time, and it never goes backwards.
  */
 import {
   type Cancel,
@@ -37,37 +37,45 @@ import { apartValue, type Rows, readRow, rowsOf } from './stored-copy.ts'
 export interface StoredCopiesDeps {
   readonly env: Env
   readonly memory: MemoryCopies
-  /** Asked for when the node starts. */
+  /** Returns the storage. It is first called when the node starts. */
   readonly storage: () => Pick<StateStorage, 'keys'>
   readonly nodeId: () => string
 }
 
 export interface StoredCopiesLimits {
-  /** Of the texts in the storage. */
+  /** The maximum total size of the texts in the storage. */
   readonly bytesMax: number
-  /** That what is known of them may take in memory. */
+  /** The maximum memory that the index of stored copies may use. */
   readonly indexBytesMax: number
   readonly tombstoneSeconds: number
 }
 
 /**
- * The name under which the Python implementation keeps its own: a node that takes over such a
- * database has them too.
+ * The name under which the Python implementation stores its entries, so a node that takes over such
+ * a database finds them.
  */
 const ENTRIES = 'mpreg:cache.l2'
 const VALUES = 'mpreg:cache.l2.values'
 const DELETED = 'mpreg:cache.l2.deleted'
 const STATE = 'mpreg:cache.l2.state'
 const SEEN = 'seen_ms'
-/** The time of the storage, and that of the wall clock at the same moment, ms. */
+/**
+ * The key of a record that holds the storage time and the wall clock time of the same moment, in
+ * milliseconds.
+ */
 const TIME = 'time_ms'
 
-/** What is known of a copy takes about this much. */
+/** The approximate memory used by one index entry. */
 const INDEXED_BYTES = 350
 const PAGE = 1_000
-/** In a second: each changes the storage. */
+/**
+ * The maximum number of expired entries removed per second. Each removal is a write to the storage.
+ */
 const EXPIRED_MAX = 1_000
-/** A value that is read from memory all the time must not look unused here. */
+/**
+ * Every this many reads from memory also count as a use in the index, so that a frequently read
+ * value does not look unused in the storage.
+ */
 const RENEWED_EVERY = 16
 const SEEN_EVERY_MS = 30_000
 const LOGGED_EVERY_MS = 60_000
@@ -75,7 +83,7 @@ const MEMORY: ReadonlySet<CacheLevel> = new Set(['L1'])
 const NOWHERE: ReadonlySet<CacheLevel> = new Set()
 const NONE: readonly never[] = []
 
-/** What is known of a stored copy, besides the text of its key. */
+/** The index entry of a stored copy. The text of its key is stored separately, as the index key. */
 interface Indexed {
   readonly namespaceLength: number
   readonly versionLength: number
@@ -88,7 +96,7 @@ interface Indexed {
   readonly isApart: boolean
 }
 
-/** Made of fields for the same reason as {@link MemoryCopies}. */
+/** The methods are instance fields for the same reason as in {@link MemoryCopies}. */
 export class StoredCopies implements Copies {
   readonly all: Copies['all']
   readonly held: Copies['held']
@@ -101,17 +109,17 @@ export class StoredCopies implements Copies {
   readonly #log: LogScope
   readonly #oncePer: OncePer
   readonly #index: LocalCache<Indexed>
-  /** Entries that were in the storage only, and were invalidated. */
+  /** The number of invalidated entries that were only in the storage, not in memory. */
   #invalidatedHere = 0
   /**
-   * The storage may work on several changes at once: those of an entry are made one after the
-   * other.
+   * Serializes the changes of each entry, because the storage may process several changes
+   * concurrently.
    */
   readonly #changes = new KeyedMutex()
   #lastWriter = ''
   #readsInMemory = 0
   #series: readonly Cancel[] = []
-  /** By how much the time of the storage is ahead of the monotonic one. */
+  /** How far storage time is ahead of monotonic time. */
   #aheadMs: number
 
   constructor(deps: StoredCopiesDeps, limits: StoredCopiesLimits) {
@@ -184,7 +192,8 @@ export class StoredCopies implements Copies {
         )
     }
     this.#index.delete(text)
-    // Deletions of others are known where they were made.
+    // Only deletions made on this node are persisted. A deletion from another node is remembered by
+    // that node.
     return copy.value === undefined && from === undefined
       ? this.#noteDeletion(text, copy)
       : this.#settled(text)
@@ -235,7 +244,7 @@ export class StoredCopies implements Copies {
     return this.#deps.storage().keys
   }
 
-  /** In the time of the storage. */
+  /** Returns the current storage time. */
   #nowMs(): number {
     return this.#clock.monotonic() + this.#aheadMs
   }
@@ -264,8 +273,9 @@ export class StoredCopies implements Copies {
   }
 
   /**
-   * Where the storage has no room for it, nothing older of it stays there either.
-   * @throws StorageError when something older may be there
+   * Writes a copy to the storage. If the write fails, for example for lack of space, any older
+   * version is removed from the storage too. Rejects with `StorageError` if an older version may
+   * still be there.
    */
   async #write(
     text: string,
@@ -277,7 +287,8 @@ export class StoredCopies implements Copies {
     const bornMs = bornMsOf(copy, this.#clock) + this.#aheadMs
     const expiresMs = ttl === null ? null : Math.ceil(bornMs + ttl * 1000)
     try {
-      // Calls of one turn are one transaction, where the storage has such.
+      // Calls made in the same turn of the event loop form one transaction, if the storage supports
+      // transactions.
       await Promise.all([
         this.#keys.put(ENTRIES, text, row, expiresMs),
         valueRow === undefined
@@ -292,13 +303,15 @@ export class StoredCopies implements Copies {
     return 'stored'
   }
 
-  /** False: it is larger than all that may be stored, or its time is over. */
+  /**
+   * Adds a copy to the index. Returns false if it exceeds the whole storage limit or has expired.
+   */
   #add(text: string, copy: Copy, receivedMs: number, sizeBytes: number, isApart: boolean): boolean {
     const { key, metadata, writer, writtenAt } = copy
     const { dependencies } = metadata
     const ttlSeconds = secondsLeft(copy, this.#clock)
     if (ttlSeconds !== null && ttlSeconds < 0) return false
-    // Most were written by the same node as the one before.
+    // Reuse the writer's string, because most copies have the same writer as the previous one.
     if (writer !== this.#lastWriter) this.#lastWriter = copiedText(writer)
     const indexed: Indexed = {
       namespaceLength: key.namespace.length,
@@ -326,7 +339,7 @@ export class StoredCopies implements Copies {
       this.#keys.get(ENTRIES, text, this.#nowMs()),
       indexed.isApart ? this.#keys.get(VALUES, text, this.#nowMs()) : undefined,
     ])
-    // It was changed or removed meanwhile.
+    // The entry was changed or removed while it was being read.
     if (this.#index.peek(text) !== indexed) return memory.find(text, levels)
     const stored = row === undefined ? undefined : readRow(row, nodeId())
     const complete = stored && (indexed.isApart ? apartValue(stored, value) : stored.copy.value)
@@ -346,7 +359,8 @@ export class StoredCopies implements Copies {
     if (seenMs !== undefined) {
       this.downMs = Math.max(0, this.#clock.wall() * 1000 - Number(seenMs))
       const [lastMs, atMs] = ((await this.#keys.get(STATE, TIME, this.#nowMs())) ?? '').split(' ')
-      // Release 0.2 has only the wall clock, and may have run in between.
+      // Release 0.2 records only the wall clock time, and may have run since the storage time was
+      // last saved.
       this.#aheadMs =
         Number(atMs === seenMs ? lastMs : seenMs) + this.downMs - this.#clock.monotonic()
     }
@@ -365,7 +379,10 @@ export class StoredCopies implements Copies {
     }
   }
 
-  /** False: it is not worth its place. */
+  /**
+   * Adds a stored row to the index at startup. Returns false if the row should be removed because
+   * it is invalid, outdated, expired or too large.
+   */
   #restored(text: string, row: string): boolean {
     const { memory, nodeId } = this.#deps
     const stored = readRow(row, nodeId())
@@ -380,7 +397,7 @@ export class StoredCopies implements Copies {
     return this.#add(text, copy, receivedMs, row.length + apartLength, apartLength > 0)
   }
 
-  /** That this node is running. */
+  /** Records in the storage that this node is running now. */
   async #seen(): Promise<void> {
     const wallMs = String(this.#clock.wall() * 1000)
     await Promise.all([

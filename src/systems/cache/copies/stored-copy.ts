@@ -1,8 +1,9 @@
 /**
- * A copy as text, for the storage: a line with what is known of it, its metadata, and the value. A
- * large value has a row of its own.
+ * The text format of a stored copy: a header line, a line with the metadata, and the value. A large
+ * value is stored in a separate row.
  *
- * Rows of the Python implementation are entries as nodes send them, and are read too.
+ * Rows written by the Python implementation can be read too. They contain an entry in the format
+ * that nodes send to each other.
  */
 import type { VectorClock } from '../../../base/index.ts'
 import {
@@ -15,19 +16,22 @@ import {
 import type { Copy } from './copy.ts'
 
 export interface StoredCopy {
-  /** Without its value when that lies apart. */
+  /** The copy. It has no value if the value is stored in a separate row. */
   readonly copy: Copy
-  /** When it came to this node, in the time of the storage: see stored-copies.ts. Seconds */
+  /** When the copy arrived on this node, in seconds of storage time (see stored-copies.ts). */
   readonly receivedAt: number
-  /** When it was written, in the same time. */
+  /** When the copy was written, in seconds of storage time. */
   readonly bornAt: number
-  /** Length of a value that lies apart; else 0. */
+  /** The length of the value if it is stored in a separate row, otherwise 0. */
   readonly apartLength: number
 }
 
 export interface Rows {
   readonly row: string
-  /** Undefined: it is in the other one, or the entry was deleted. */
+  /**
+   * The separate row for a large value. It is undefined if the value is in `row` or the entry was
+   * deleted.
+   */
   readonly valueRow: string | undefined
 }
 
@@ -38,11 +42,14 @@ type Head = readonly [
   writer: string,
   clock: VectorClock,
   apartLength: number,
-  /** Release 0.2 leaves it out, and skips it. */
+  /** Release 0.2 does not write this element, and ignores it when reading. */
   bornAt?: number,
 ]
 
-/** A restart reads all that is not apart. */
+/**
+ * Values of at least this length get a separate row, because a restart reads all values that are
+ * stored inline.
+ */
 const APART_LENGTH = 1_000
 
 export function rowsOf(
@@ -55,14 +62,15 @@ export function rowsOf(
   const head: Head = [key, writtenAt, receivedAt, writer, clock, isApart ? length : 0, bornAt]
   return {
     row: `${JSON.stringify(head)}\n${cacheMetadata.write(metadata)}\n${isApart || value === undefined ? '' : value.text}`,
-    // The two rows may be written apart: the time says whether they belong together.
+    // The two rows may be written separately, so the timestamp shows whether they belong together.
     valueRow: isApart ? `${writtenAt}\n${value?.text}` : undefined,
   }
 }
 
 /**
- * Undefined: it is no such row.
- * @param nodeId of this node, which wrote what a Python node left here
+ * Parses a stored row. Returns undefined if the row is malformed.
+ * @param nodeId This node's id. It is used as the writer of rows that a Python node left in the
+ *   storage.
  */
 export function readRow(row: string, nodeId: string): StoredCopy | undefined {
   try {
@@ -72,7 +80,10 @@ export function readRow(row: string, nodeId: string): StoredCopy | undefined {
   }
 }
 
-/** Undefined: the row is missing, or of another time. */
+/**
+ * Returns the value from its separate row, or undefined if that row is missing or belongs to a
+ * different write.
+ */
 export function apartValue(
   { copy: { writtenAt } }: StoredCopy,
   valueRow: string | undefined,

@@ -1,31 +1,36 @@
 /**
- * What a cache has learned about when entries are read again. Time is counted in uses of the cache.
+ * The statistics from which a cache predicts when entries will be read again. Time is measured in
+ * uses of the cache.
  */
 
 /**
- * Class 0 has the entries that were read once. The others are by the distance between two reads:
- * within an eighth of as many uses as there are entries, within a quarter, and so on.
+ * The number of classes of entries. Class 0 holds the entries that were read only once. The others
+ * are grouped by reuse distance, the number of uses between two reads: up to an eighth of the
+ * number of entries, up to a quarter, and so on.
  */
 export const CLASSES = 8
 const DOUBLINGS_BELOW_SIZE = 5
-/** Two steps for each doubling. */
+/** The number of age buckets, called steps. There are two for each doubling of the age. */
 const AGES = 64
-/** What one lesson counts for in the next. */
+/** The decay factor: the weight that past observations keep at each update of the model. */
 const MEMORY = 0.92
-/** Until there is experience, all are worth less the older they are. */
+/**
+ * The weight of the prior. Until there are observations, it makes every entry worth less the older
+ * it is.
+ */
 const PRIOR = 1
-/** How far the latest distance moves the estimate. */
+/** The weight of the latest reuse distance in the moving average. */
 const NEWS = 0.25
 
 export const NEVER = -1
 
-/** The estimated distance after a read. */
+/** Returns an entry's updated estimate of its reuse distance after a read. */
 export function nextDistance(distance: number, age: number): number {
   const latest = logarithm(age)
   return distance === NEVER ? latest : distance + NEWS * (latest - distance)
 }
 
-/** To the base of 2, straight between its powers. */
+/** Approximates the base-2 logarithm by linear interpolation between powers of two. */
 function logarithm(age: number): number {
   const power = 31 - Math.clz32(age | 1)
   return power + (age >>> 0) / ((1 << power) >>> 0) - 1
@@ -36,7 +41,7 @@ function stepOf(age: number): number {
   return power === 0 ? 0 : 2 * power + ((age >>> (power - 1)) & 1)
 }
 
-/** Uses that a step takes. */
+/** The width of each age step, in uses. */
 const WIDTHS = Float64Array.from({ length: AGES }, (_, step) =>
   step < 2 ? 1 : 2 ** ((step >> 1) - 1),
 )
@@ -45,16 +50,20 @@ export function createLessons() {
   const begun = new Float64Array(CLASSES)
   const read = new Float64Array(CLASSES * AGES)
   const worth = new Float64Array(CLASSES * AGES)
-  /** Of what begins with a step, while it is judged; and the step after it. */
+  /**
+   * Scratch arrays for `judge`. For the range of steps that begins at each step, they hold its
+   * reads, its uses, and the first step after the range.
+   */
   const reads = new Float64Array(AGES)
   const uses = new Float64Array(AGES)
   const ends = new Uint8Array(AGES)
   let sizeLogarithm = 0
 
   /**
-   * An entry is kept up to the step where the reads so far, divided by the time they took, are
-   * most. From the last step backward: as long as waiting for what comes next is worth more, both
-   * are one.
+   * Computes the worth of one class at every age. It is best to keep an entry until the step that
+   * maximizes the expected reads divided by the time spent waiting for them. Working backwards from
+   * the last step, each step is merged with the range after it as long as that range has the higher
+   * read rate.
    */
   function judge(kind: number): void {
     const first = kind * AGES
@@ -81,7 +90,10 @@ export function createLessons() {
     }
   }
 
-  /** @param size number of entries in the cache */
+  /**
+   * Recomputes the worth of all classes from the observations, and then decays the observations.
+   * @param size The number of entries in the cache.
+   */
   function draw(size: number): void {
     sizeLogarithm = Math.log2(size + 1)
     for (let kind = 0; kind < CLASSES; kind++) {
@@ -94,8 +106,9 @@ export function createLessons() {
 
   return {
     /**
-     * @param distance logarithm of the uses between two reads of an entry; {@link NEVER}: it was
-     *   read once
+     * Returns the class for a reuse distance.
+     * @param distance The logarithm of the number of uses between two reads of an entry, or
+     *   {@link NEVER} if the entry was read only once.
      */
     classOf(distance: number): number {
       if (distance === NEVER) return 0
@@ -103,15 +116,18 @@ export function createLessons() {
       if (kind < 1) return 1
       return kind >= CLASSES ? CLASSES - 1 : kind
     },
-    /** An entry of a class begins to wait for its next read. */
+    /** Records that an entry of a class begins to wait for its next read. */
     begin(kind: number): void {
       ;(begun[kind] as number)++
     },
-    /** It was read at this age. */
+    /** Records that an entry of a class was read at the given age. */
     read(kind: number, age: number): void {
       ;(read[kind * AGES + stepOf(age)] as number)++
     },
-    /** Reads for each use of the cache, until the best moment to give the entry up. */
+    /**
+     * Returns the expected number of reads of an entry per use of the cache, assuming that the
+     * entry is kept until the best moment to evict it.
+     */
     worth: (kind: number, age: number): number => worth[kind * AGES + stepOf(age)] as number,
     draw,
   }

@@ -1,16 +1,16 @@
 /**
- * Bytes outside of the heap, in blocks of one size that are chained. What comes and goes there
- * leaves no garbage: the memory it takes is as large as what is stored, while a heap grows to
- * several times of that before it is cleared.
+ * Stores bytes outside the heap, in chains of fixed-size blocks. Writing and freeing them creates
+ * no garbage, so memory use matches the amount stored, whereas a heap grows to several times that
+ * amount before it is collected.
  */
 import { grown } from './slots.ts'
 
 export const BLOCK_BYTES = 256
-/** Memory is taken from the system in such parts. */
+/** Memory is allocated from the operating system in segments of this many blocks. */
 const SEGMENT_BLOCKS = 4096
 /**
- * The first part is smaller, since many tables stay nearly empty. The block indexes from here to
- * the second part are unused.
+ * The first segment is smaller, because many tables stay nearly empty. The block indexes between
+ * its end and the second segment are unused.
  */
 const FIRST_SEGMENT_BLOCKS = 128
 const END = -1
@@ -18,11 +18,14 @@ const END = -1
 export class ByteBlocks {
   readonly #segments: Buffer[] = []
   readonly #numbers: Float64Array[] = []
-  /** The block after each one, of chains as well as of free blocks. */
+  /** The successor of each block, either in its chain or in the free list. */
   #next = new Int32Array(0)
   #free = END
 
-  /** @returns where it is */
+  /**
+   * Copies bytes into a new chain of blocks.
+   * @returns The first block of the chain.
+   */
   write(bytes: Buffer, length: number): number {
     const first = this.#take()
     let block = first
@@ -43,12 +46,12 @@ export class ByteBlocks {
     return first
   }
 
-  /** The memory that a block is part of. {@link startOf} says where the block begins in it. */
+  /** Returns the segment that contains a block. {@link startOf} gives the block's offset in it. */
   bytesOf(block: number): Buffer {
     return this.#segments[Math.floor(block / SEGMENT_BLOCKS)] as Buffer
   }
 
-  /** The same as numbers. */
+  /** Returns the same segment as {@link bytesOf}, viewed as numbers. */
   numbersOf(block: number): Float64Array {
     return this.#numbers[Math.floor(block / SEGMENT_BLOCKS)] as Float64Array
   }
@@ -90,8 +93,9 @@ export class ByteBlocks {
     const from = this.#segments.length * SEGMENT_BLOCKS
     const blocks = from === 0 ? FIRST_SEGMENT_BLOCKS : SEGMENT_BLOCKS
     const to = from + blocks
-    // No other thread gets it. V8 counts plain buffers towards its next full collection, and would
-    // run one every few megabytes while a cache fills.
+    // The buffer is not shared with any thread. It is a SharedArrayBuffer because V8 counts
+    // ordinary buffers towards its next full collection, and would run one every few megabytes
+    // while a cache fills.
     const segment = new SharedArrayBuffer(blocks * BLOCK_BYTES)
     this.#segments.push(Buffer.from(segment))
     this.#numbers.push(new Float64Array(segment))

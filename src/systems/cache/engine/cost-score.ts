@@ -1,19 +1,20 @@
 /**
- * The order of `cost_based`: first to leave is the entry whose stay is worth the least. The worth
- * of a stay is the cost that the next read saves, times the chance that it comes, for each byte and
- * each moment until then.
+ * The `cost_based` eviction order, which evicts the entry that is least worth keeping. An entry's
+ * worth is the cost that its next read would save, times the probability of that read, per byte and
+ * per unit of time until the read.
  *
- * That chance is learned. Entries are in classes by how soon they were read again so far, and for
- * each class the cache counts after how long the next read came. So it keeps what is read often,
- * lets pass what is read once, holds on to a part of a loop that is too long for it, and notices
- * when what was read often is not read any more. This is the idea of LHD (Beckmann, Chen, Cidon:
- * "LHD: Improving cache hit rate by maximizing hit density", NSDI 2018), with two differences. An
- * entry's worth at an age is that of the best moment to give it up (the Gittins index), and nothing
- * is drawn at random: the entries of a class are in a list by their last use, and the one at either
- * end is worth the least.
+ * The probability is learned. Entries are grouped into classes by how soon they have been read
+ * again so far, and for each class the cache records how long it took until the next read. As a
+ * result it keeps entries that are read often, quickly evicts those that are read only once,
+ * retains part of a loop that is too long to fit, and notices when a popular entry is no longer
+ * read. This is the idea of LHD (Beckmann, Chen, Cidon: "LHD: Improving cache hit rate by
+ * maximizing hit density", NSDI 2018), with two differences. First, an entry's worth at a given age
+ * assumes that it will be evicted at the best moment (the Gittins index). Second, there is no
+ * random sampling: the entries of a class are listed in order of last use, and the one worth the
+ * least is at one of the two ends.
  *
- * Of entries that left, a table remembers the hash and the last use, so that the cache also learns
- * from what it should have kept.
+ * A table remembers the hash and the last use of removed entries, so the cache also learns from
+ * entries that it should have kept.
  */
 
 import { CLASSES, createLessons, NEVER, nextDistance } from './admission-history.ts'
@@ -22,59 +23,67 @@ import { NONE, SlotLists } from './slot-lists.ts'
 import { type EvictionOrder, grown, type SlotFacts } from './slots.ts'
 
 /**
- * Costs for each byte, by powers of two; those of one millisecond for each byte are in the middle.
+ * The number of price buckets. A price is the cost per byte, rounded to a power of two. One
+ * millisecond per byte falls into bucket `PRICE_MIDDLE`.
  */
 const PRICES = 64
 const PRICE_MIDDLE = 40
-/** A read that finds nothing takes about this long, whatever the value cost. */
+/** A cache miss takes about this long, however cheap the value is to compute. */
 const COST_MIN_MS = 1
 /**
- * A lesson is drawn whenever the cache was used as often as it has entries; and no more often than
- * this.
+ * The model is updated each time the cache has been used as many times as it has entries, but with
+ * at least this many uses between updates.
  */
 const LESSON_MIN = 1_000
-/** Half of the number of entries. */
+/** A reuse counts as soon if it comes within half as many uses as there are entries. */
 const SOON_SHIFT = 1
-/** The younger end of a list must be worth less by more than chance. */
+/**
+ * The youngest entry of a list is evicted only if its worth is below this fraction of the oldest
+ * entry's, so that noise does not decide.
+ */
 const CLEARLY = 0.95
 /**
- * While one end of a list is worth less than all others were, it is evicted from without comparing
- * again, this many times.
+ * While one end of a list is still worth less than all other lists were at the last comparison, up
+ * to this many entries are evicted from it without comparing again.
  */
 const UNCOMPARED_MAX = 8
 
 const POWERS = Float64Array.from({ length: PRICES }, (_, price) => 2 ** (price - PRICE_MIDDLE))
 
-/** @param bySize false: the number of entries is what counts */
+/**
+ * @param bySize Whether an entry's cost is divided by its size. Pass false if only the number of
+ *   entries is limited.
+ */
 export class CostScoreOrder implements EvictionOrder {
   readonly #bySize: boolean
   readonly #lists = new SlotLists(CLASSES * PRICES)
-  /** Lists that have entries, or had some when the last lesson was drawn. */
+  /** The lists that have entries, or that have had some since the last update of the model. */
   #used: number[] = []
   readonly #isUsed = new Uint8Array(CLASSES * PRICES)
   readonly #lessons = createLessons()
   #departed = new DepartedTable(1)
   #facts: SlotFacts | undefined
   /**
-   * Two numbers for each slot, side by side since they are read together: the last use, and the
-   * logarithm of the uses to expect until the next.
+   * Two views of one buffer with two numbers per slot, interleaved because they are read together:
+   * the last use, and the logarithm of the expected number of uses until the next one.
    */
   #lastUses = new Uint32Array(0)
   #distances = new Float32Array(0)
   #size = 0
   /**
-   * Uses so far, within 32 bits: what was not used for four billion uses looks younger than it is.
+   * The number of uses so far. It wraps at 32 bits, so an entry that has not been used for four
+   * billion uses looks younger than it is.
    */
   #now = 0
   #lessonAt = 0
   /**
-   * An entry that is used again this soon is far from eviction. It stays where it is in its list,
-   * which spares most of the work of most reads.
+   * An entry that is used again within this many uses is far from eviction. It keeps its position
+   * in its list, which saves most of the work for most reads.
    */
   #soon = 0
   /**
-   * The list chosen last, whether from its younger end, the worth of the second best then, and how
-   * often that was relied on.
+   * The result of the last comparison: the chosen list, whether its younger end was chosen, the
+   * worth of the runner-up, and how many evictions have reused this result.
    */
   #chosen = NONE
   #isYounger = false
@@ -196,7 +205,7 @@ export class CostScoreOrder implements EvictionOrder {
       if (oldest === NONE) continue
       const youngest = this.#lists.youngest(list)
       const [old, young] = [this.#worthOf(oldest, list), this.#worthOf(youngest, list)]
-      // In doubt the older one leaves.
+      // If the two are close, evict the older one.
       const takesYounger = young < old * CLEARLY
       const worth = takesYounger ? young : old
       if (worth >= least) {

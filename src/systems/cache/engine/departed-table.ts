@@ -1,16 +1,17 @@
 /**
- * When entries that left were used last, for about as many as asked for. An entry of another one's
- * place replaces it.
+ * Remembers when removed entries were last used, for about `length` entries. A new record
+ * overwrites any other that maps to the same position.
  */
 export class DepartedTable {
   readonly #mask: number
   /**
-   * Of each place a hash, the last use and the distance, side by side since they are read together.
+   * The hash, last use and reuse distance at each position, interleaved because they are read
+   * together.
    */
   readonly #facts: Int32Array
   readonly #distances: Float32Array
 
-  /** @param length a power of two */
+  /** @param length The number of positions. It must be a power of two. */
   constructor(length: number) {
     this.#mask = length - 1
     this.#facts = new Int32Array(FIELDS * length)

@@ -1,8 +1,9 @@
 /**
- * Which entries were computed from which others. What an entry depends on need not be in the cache.
+ * Tracks which entries were computed from which others. A dependency does not have to be in the
+ * cache.
  */
 export class Dependents {
-  /** By what they depend on. */
+  /** Maps each key to the keys that depend on it. */
   readonly #dependents = new Map<string, Set<string>>()
   readonly #dependencies = new Map<string, readonly string[]>()
 
@@ -10,7 +11,7 @@ export class Dependents {
     return this.#dependencies.size === 0
   }
 
-  /** Replaces what `key` depended on before. */
+  /** Sets the dependencies of `key`, replacing its previous ones. */
   set(key: string, dependencies: readonly string[]): void {
     this.delete(key)
     if (dependencies.length === 0) return
@@ -34,7 +35,7 @@ export class Dependents {
     }
   }
 
-  /** Those that depend on it, also by way of others; without itself. */
+  /** Returns all keys that depend on `key` directly or transitively, excluding `key` itself. */
   all(key: string): Set<string> {
     const found = new Set([key])
     for (const base of found)

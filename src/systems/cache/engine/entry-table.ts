@@ -1,19 +1,20 @@
-/** Where a cache has its keys and values: each entry has a number, its slot. */
+/** Stores the keys and values of a cache. Each entry is identified by a number, its slot. */
 import { hashOf, SlotIndex } from './slot-index.ts'
 import { NONE } from './slot-lists.ts'
 import { SLOTS_MIN } from './slots.ts'
 
 export interface EntryTable<V> {
   readonly size: number
-  /** {@link NONE}: there is no such entry. */
+  /** Returns the slot of a key, or {@link NONE} if there is no such entry. */
   slotOf(key: string): number
-  /** For {@link find} and {@link add}. */
+  /** Returns the hash of a key, to pass to {@link find} and {@link add}. */
   hash(key: string): number
-  /** The same as {@link slotOf}, for callers that need the hash anyway. */
+  /** Like {@link slotOf}, for callers that have already computed the hash. */
   find(key: string, hash: number): number
   /**
-   * @param key is not there yet.
-   * @returns the lowest slot that is free, or the next one
+   * Adds an entry.
+   * @param key A key that is not yet in the table.
+   * @returns The entry's slot: a previously freed one if there is any, otherwise the next new one.
    */
   add(key: string, hash: number, value: V): number
   replace(slot: number, key: string, value: V): void
@@ -21,16 +22,16 @@ export interface EntryTable<V> {
   keyAt(slot: number): string
   valueAt(slot: number, key: string): V
   hashAt(slot: number): number
-  /** Removing meanwhile is fine. */
+  /** Iterates over the occupied slots. Entries may be removed during the iteration. */
   slots(): IterableIterator<number>
 }
 
 /**
- * On the heap: the fastest, for values of any kind.
+ * A table on the JavaScript heap. It is the fastest table, and holds values of any type.
  *
- * A map of JavaScript finds a key soonest, since strings keep their hash. But it takes several
- * times as long to put one in, or to find that there is none. So all keys are in an index, and
- * those that were looked for in a map as well.
+ * A `Map` is the fastest way to find an existing key, because strings cache their hash. But it
+ * takes several times as long to insert a key or to find that one is missing. So all keys are in a
+ * custom index, and those that have been looked up are also in a `Map`.
  */
 export class HeapTable<V> implements EntryTable<V> {
   readonly #hashStart: number
@@ -38,13 +39,13 @@ export class HeapTable<V> implements EntryTable<V> {
   readonly #lookedFor = new Map<string, number>()
   readonly #free: number[] = []
   /**
-   * Of each slot its key, its value, and whether it was looked for, side by side since they are
-   * read together. Undefined: it is free.
+   * Three cells per slot, interleaved because they are read together: the key, the value, and
+   * whether the key has been looked up. The key of a free slot is undefined.
    */
   readonly #cells: (string | V | boolean | undefined)[] = []
   #size = 0
 
-  /** @param hashStart see {@link hashOf} */
+  /** @param hashStart The hash seed; see {@link hashOf}. */
   constructor(hashStart: number) {
     this.#hashStart = hashStart
   }

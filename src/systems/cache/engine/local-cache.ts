@@ -1,12 +1,12 @@
 /**
- * One bounded map that evicts by itself. It knows no node.
+ * A bounded map that evicts entries automatically. It is independent of any node.
  *
  *     const cache = new LocalCache<string>({ clock, entriesMax: 10_000 })
  *     cache.put('eurusd', '1.08', { costMs: 40, ttlSeconds: 60 })
  *     cache.get('eurusd')   // '1.08'
  *
- * Its limits hold after every operation, and an operation takes constant or logarithmic time,
- * whatever there is to evict or to expire.
+ * Its limits hold after every operation. An operation takes constant or logarithmic time,
+ * regardless of what has to be evicted or expired.
  */
 import type { Clock } from '../../../base/index.ts'
 import { CostScoreOrder } from './cost-score.ts'
@@ -19,19 +19,25 @@ import { type EvictionOrder, grown, SLOTS_MIN } from './slots.ts'
 
 export interface LocalCacheOptions<V> {
   readonly clock: Clock
-  /** At least 1, as that of bytes. Default: no limit. */
+  /**
+   * The maximum number of entries. Like `bytesMax`, it must be at least 1 and is unlimited by
+   * default.
+   */
   readonly entriesMax?: number
   readonly bytesMax?: number
   /**
-   * What leaves first: the entry whose stay is worth the least (see cost-score.ts), or the one that
-   * was not used for longest. Default: `cost_based`.
+   * Which entry is evicted first: with `cost_based` (the default) the one least worth keeping (see
+   * cost-score.ts), and with `lru` the least recently used one.
    */
   readonly policy?: 'cost_based' | 'lru'
-  /** Default: on the heap, for keys that the program chooses itself. */
+  /**
+   * Where the entries are stored. The default is a table on the heap with a fixed hash seed, which
+   * is suitable only for keys that the application chooses itself.
+   */
   readonly table?: EntryTable<V>
   /**
-   * Called when an entry leaves, other than because another value replaces it. It must not change
-   * the cache; the entry is still in the table.
+   * Called when an entry is removed, but not when its value is replaced. The entry is still in the
+   * table during the call. The callback must not modify the cache.
    */
   readonly onRemoved?: (key: string, reason: RemovalReason, slot: number) => void
 }
@@ -44,23 +50,37 @@ export type RemovalReason =
   | 'invalidated'
 
 export interface EntryDetails {
-  /** With its key. Default: 0, for a cache that only counts entries. */
+  /**
+   * The size of the entry, including its key. Defaults to 0, which suits a cache that limits only
+   * the number of entries.
+   */
   readonly sizeBytes?: number
-  /** What it took to compute the value. */
+  /** How long it took to compute the value. */
   readonly costMs?: number
-  /** Default: it does not expire. */
+  /** The time to live. By default the entry does not expire. */
   readonly ttlSeconds?: number | null
-  /** Keys of the entries it was computed from; they need not be here. */
+  /**
+   * The keys of the entries that this one was computed from. They do not have to be in the cache.
+   */
   readonly dependencies?: readonly string[]
 }
 
-/** JavaScript's maps end at 2^24 entries, with those that were deleted and not yet cleared away. */
+/**
+ * A JavaScript `Map` holds at most 2^24 entries, including deleted ones that have not been cleaned
+ * up yet.
+ */
 const ENTRIES_MAX = 8_000_000
-/** More than one, so that expired entries never pile up however many are put. */
+/**
+ * The number of expired entries that each insertion removes. It is more than one so that expired
+ * entries never accumulate, whatever the rate of insertions.
+ */
 const EXPIRED_PER_PUT = 2
 
 export class LocalCache<V> {
-  /** Calls of {@link get} and {@link use}, and entries that made room for others. */
+  /**
+   * The hits and misses of {@link get} and {@link use}, and the number of entries evicted to make
+   * room for others.
+   */
   readonly counts = { hits: 0, misses: 0, evictions: 0 }
   readonly bytesMax: number
   readonly #clock: Clock
@@ -107,7 +127,7 @@ export class LocalCache<V> {
     return !this.#dependents.isEmpty
   }
 
-  /** Counts as a hit or a miss, and as a use of the entry. */
+  /** Returns the value of a key. This counts as a hit or a miss, and as a use of the entry. */
   get(key: string): V | undefined {
     const slot = this.#table.slotOf(key)
     if (slot !== NONE && this.use(slot)) return this.#table.valueAt(slot, key)
@@ -117,15 +137,18 @@ export class LocalCache<V> {
   }
 
   /**
-   * The slot of an entry, for callers that read the table themselves; {@link NONE}: there is none.
-   * Does not count as a use.
+   * Returns the slot of an entry, or {@link NONE} if there is none, for callers that read the table
+   * directly. This does not count as a use.
    */
   find(key: string): number {
     const slot = this.#table.slotOf(key)
     return slot === NONE || this.#isOver(slot) ? NONE : slot
   }
 
-  /** Counts as a hit and as a use of the entry. False: its time is over, and nothing happened. */
+  /**
+   * Records a hit and a use of the entry. Returns false, and records nothing, if the entry has
+   * expired.
+   */
   use(slot: number): boolean {
     if (this.#expiries.first !== undefined && this.#isOver(slot)) return false
     this.counts.hits++
@@ -135,28 +158,28 @@ export class LocalCache<V> {
   }
 
   /**
-   * The table has another value for an entry, which is as large as the one before and lives as
-   * long.
+   * Tells the cache that an entry's value was replaced directly in the table. The new value must
+   * have the same size and expiry as the old one.
    */
   rewritten(slot: number): void {
     this.#reads[slot] = 0
     this.#order.use(slot, true)
   }
 
-  /** Does not count as a use. */
+  /** Returns the value of a key without counting it as a use. */
   peek(key: string): V | undefined {
     const slot = this.find(key)
     return slot === NONE ? undefined : this.#table.valueAt(slot, key)
   }
 
-  /** How often an entry was used since it was put. */
+  /** Returns how often an entry has been read since it was last written. */
   readsAt(slot: number): number {
     return this.#reads[slot] as number
   }
 
   /**
-   * False: it is larger than the whole cache. Nothing was evicted for it, and what was there is
-   * still there.
+   * Stores an entry. Returns false if it is larger than the whole cache; in that case nothing is
+   * evicted and any existing value is kept.
    */
   put(key: string, value: V, details: EntryDetails = NO_DETAILS): boolean {
     const { dependencies = NO_KEYS, sizeBytes = 0 } = details
@@ -184,8 +207,8 @@ export class LocalCache<V> {
   }
 
   /**
-   * False when there was none.
-   * @param reason for `onRemoved`
+   * Removes an entry. Returns false if there was none.
+   * @param reason The reason to pass to `onRemoved`.
    */
   delete(key: string, reason: RemovalReason = 'deleted'): boolean {
     const slot = this.#table.slotOf(key)
@@ -196,8 +219,9 @@ export class LocalCache<V> {
   }
 
   /**
-   * Removes what was computed from an entry, directly or by way of others; the entry itself stays.
-   * @returns how many
+   * Removes all entries that depend on an entry, directly or transitively. The entry itself is
+   * kept.
+   * @returns The number of entries removed.
    */
   invalidateDependents(key: string): number {
     if (this.#dependents.isEmpty) return 0
@@ -212,9 +236,9 @@ export class LocalCache<V> {
   }
 
   /**
-   * Removes entries whose time is over, at most `max`. They also make room for new ones, and are
-   * never returned.
-   * @returns how many
+   * Removes up to `max` expired entries. Even without this call, expired entries are never returned
+   * and are removed to make room for new ones.
+   * @returns The number of entries removed.
    */
   expire(max: number): number {
     let expired = 0
@@ -226,7 +250,9 @@ export class LocalCache<V> {
     return expired
   }
 
-  /** Removing some meanwhile is fine. */
+  /**
+   * Iterates over the entries that have not expired. Entries may be removed during the iteration.
+   */
   *entries(): Generator<readonly [key: string, value: V]> {
     for (const slot of this.#table.slots()) {
       if (this.#isOver(slot)) continue

@@ -1,7 +1,7 @@
 /**
- * Keys and values as bytes outside of the heap, for caches of hundreds of megabytes: the process
- * grows by little more than they hold, and the garbage collector has nothing to do with them.
- * Reading makes a value anew, which takes less than half a microsecond.
+ * A table that stores keys and values as bytes outside the heap, for caches of hundreds of
+ * megabytes. The process grows by little more than the stored data, and the garbage collector never
+ * visits it. Each read decodes the value again, which takes less than half a microsecond.
  */
 import { BLOCK_BYTES, ByteBlocks } from './byte-blocks.ts'
 import type { EntryTable } from './entry-table.ts'
@@ -9,35 +9,35 @@ import { hashOf, SlotIndex } from './slot-index.ts'
 import { NONE } from './slot-lists.ts'
 import { grown, SLOTS_MIN } from './slots.ts'
 
-/** How values become bytes. */
+/** Converts values to bytes and back. */
 export interface Codec<V, Common> {
-  /** How many numbers a value has. */
+  /** How many numbers are stored with each value. */
   readonly numbers: number
   /**
-   * Writes the numbers of a value, and a text.
-   * @returns what it has in common with others, which stays an object
+   * Writes a value's numbers and its text.
+   * @returns The part that the value shares with others, which remains an object on the heap.
    */
   encode(value: V, into: Scratch): Common
   decode(from: Place, key: string, common: Common): V
 }
 
 /**
- * Where an entry is: its numbers, its key, and its text. What is compared first is in the first of
- * its cache lines.
+ * The location of an entry's numbers, key and text, which are stored in that order. The parts that
+ * are compared first are thus in the entry's first cache line.
  */
 export interface Place {
   readonly numbers: Float64Array
-  /** The first of its numbers. */
+  /** The index of the entry's first number in `numbers`. */
   readonly at: number
   readonly bytes: Buffer
   readonly textStart: number
   readonly textEnd: number
 }
 
-/** Where one entry is written, and read if it takes more than a block. */
+/** A reusable buffer for encoding one entry, and for reading an entry that spans several blocks. */
 export class Scratch {
   bytes: Buffer = Buffer.alloc(0)
-  /** The same, as numbers. */
+  /** The same memory as `bytes`, viewed as numbers. */
   numbers: Float64Array = new Float64Array(0)
   length = 0
 
@@ -45,7 +45,7 @@ export class Scratch {
     this.reserve(4096)
   }
 
-  /** Makes room for as many bytes; what is there stays. */
+  /** Grows the buffer to at least `length` bytes, preserving its contents. */
   reserve(length: number): void {
     if (length <= this.bytes.length) return
     const larger = new ArrayBuffer(2 ** Math.ceil(Math.log2(length)))
@@ -56,8 +56,8 @@ export class Scratch {
   }
 
   /**
-   * Appends a text.
-   * @returns how many bytes it takes
+   * Appends a string.
+   * @returns The number of bytes written.
    */
   write(text: string): number {
     this.reserve(this.length + 3 * text.length)
@@ -67,20 +67,22 @@ export class Scratch {
   }
 }
 
-/** Once a large value has passed through, its room is given back. */
+/**
+ * A scratch buffer that a large value has grown beyond this size is released before the next write.
+ */
 const SCRATCH_MAX = 2 ** 20
 const COMMONS_SHIFT = 12
 const COMMONS = 1 << COMMONS_SHIFT
 
 const BYTES_PER_NUMBER = 8
-/** Numbers of a slot, one of them unused. */
+/** The number of integers per slot in `#spans`. One of them is unused. */
 const SPAN = 4
-/** Its first block. */
+/** The position of the integer that holds the entry's first block. */
 const START = 0
 const LENGTH = 1
 const KEY_LENGTH = 2
 
-/** What an entry of as many bytes takes in a table. */
+/** Returns the memory that an entry of `length` bytes uses in a table. */
 export function packedBytes(length: number): number {
   return Math.ceil(length / BLOCK_BYTES) * (BLOCK_BYTES + 4)
 }
@@ -90,27 +92,34 @@ export class PackedTable<V, Common> implements EntryTable<V> {
   readonly #hashStart: number
   readonly #blocks = new ByteBlocks()
   readonly #free: number[] = []
-  /** In parts of {@link COMMONS}: an array that grows is copied as a whole. */
+  /**
+   * The shared object of each slot. They are stored in chunks of {@link COMMONS}, because a single
+   * array would be copied as a whole each time it grows.
+   */
   readonly #commons: (Common | undefined)[][] = []
   readonly #index: SlotIndex
   /**
-   * Of each slot, side by side since they are read together: {@link START}, {@link LENGTH},
-   * {@link KEY_LENGTH}.
+   * The {@link START}, {@link LENGTH} and {@link KEY_LENGTH} of each slot, interleaved because they
+   * are read together.
    */
   #spans: Int32Array
   #scratch = new Scratch()
-  /** The slot whose bytes are in the scratch. */
+  /** The slot whose bytes are currently in the scratch buffer. */
   #loaded = NONE
   #size = 0
-  /** Slots that have had an entry. */
+  /** The number of slots that have ever held an entry. */
   #used = 0
-  /** The latest key that a hash was asked for. Who writes an entry looks for it several times. */
+  /**
+   * The most recently hashed key. Its hash is cached because a write looks up the same key several
+   * times.
+   */
   #hashed: string | undefined
   #hash = 0
 
   /**
-   * @param hashStart see {@link hashOf}
-   * @param capacity how many entries it has room for without copying what it knows of them
+   * @param hashStart The hash seed; see {@link hashOf}.
+   * @param capacity The number of entries that fit before the per-slot arrays have to be copied
+   *   into larger ones.
    */
   constructor(codec: Codec<V, Common>, hashStart: number, capacity: number = SLOTS_MIN) {
     this.#codec = codec
@@ -127,7 +136,7 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     return this.find(key, this.hash(key))
   }
 
-  /** @param ending of the key, see {@link find} */
+  /** @param ending A suffix of the key; see {@link find}. */
   hash(key: string, ending = ''): number {
     if (ending !== '') return hashOf(key, this.#hashStart, ending)
     if (key !== this.#hashed) {
@@ -137,7 +146,10 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     return this.#hash
   }
 
-  /** @param ending of the key: to join the two would take longer than to find them */
+  /**
+   * @param ending A suffix of the key. It is passed separately because concatenating the two
+   *   strings would take longer than the lookup.
+   */
   find(key: string, hash: number, ending = ''): number {
     const part = this.#index.part(hash)
     for (let place = part.first(hash); ; place = part.next(place)) {
@@ -148,10 +160,10 @@ export class PackedTable<V, Common> implements EntryTable<V> {
   }
 
   /**
-   * Has the processor fetch entries that are needed next. They lie all over the memory, and each
-   * would be waited for. No step here depends on the one before it, so many are fetched at the same
-   * time.
-   * @param hashes of their keys; they are overwritten
+   * Loads the entries that are needed next into the CPU cache. They are scattered in memory, so
+   * reading them one by one would stall on each. The iterations of each loop here are independent,
+   * which lets the CPU fetch many entries in parallel.
+   * @param hashes The hashes of the entries' keys. The array is overwritten.
    */
   prefetch(hashes: Int32Array, count: number): void {
     if (this.#size === 0) return
@@ -169,7 +181,7 @@ export class PackedTable<V, Common> implements EntryTable<V> {
       const block = hashes[i] as number
       const numbers = blocks.numbersOf(block)
       const at = blocks.startOf(block) / BYTES_PER_NUMBER
-      // A cache line has eight, and most entries take up to three lines.
+      // A cache line holds eight numbers, and most entries span at most three lines.
       hashes[i] =
         (numbers[at] as number) + (numbers[at + 8] as number) + (numbers[at + 16] as number)
     }
@@ -191,12 +203,15 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     this.#store(slot, key, value)
   }
 
-  /** Whether the text of an entry can be replaced by one of as many bytes where it is. */
+  /** Returns whether an entry's text can be replaced in place by a text of `bytes` bytes. */
   hasRoom(slot: number, bytes: number): boolean {
     return this.#textAt(slot) + bytes <= BLOCK_BYTES && this.#spanOf(slot, LENGTH) <= BLOCK_BYTES
   }
 
-  /** Replaces the text of an entry that {@link hasRoom} for it; its numbers stay. */
+  /**
+   * Replaces an entry's text in place, leaving its numbers unchanged. The caller must check
+   * {@link hasRoom} first.
+   */
   rewrite(slot: number, text: string, bytes: number): void {
     const block = this.#spanOf(slot, START)
     const textAt = this.#textAt(slot)
@@ -218,8 +233,8 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     const textAt = this.#textAt(slot)
     if (textAt > BLOCK_BYTES)
       return this.placeOf(slot).bytes.toString('utf8', textAt - keyLength, textAt)
-    // Each eviction asks for a key. The blocks of the value lie all over the memory, and are not
-    // read for it.
+    // Every eviction reads a key, so read only the first block. The value's other blocks are
+    // scattered in memory and are not needed.
     const first = this.#spanOf(slot, START)
     const end = this.#blocks.startOf(first) + textAt
     return this.#blocks.bytesOf(first).toString('utf8', end - keyLength, end)
@@ -229,7 +244,7 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     return this.read(slot, key, this.#codec.decode)
   }
 
-  /** Reads a part of a value. */
+  /** Reads part of a value, using the given decoder. */
   read<T>(slot: number, key: string, decode: Codec<T, Common>['decode']): T {
     return decode(this.placeOf(slot), key, this.commonAt(slot))
   }
@@ -238,7 +253,7 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     return (this.#commons[slot >>> COMMONS_SHIFT] as Common[])[slot & (COMMONS - 1)] as Common
   }
 
-  /** Where an entry is, until another one is read or written. */
+  /** Returns the location of an entry. It is valid until another entry is read or written. */
   placeOf(slot: number): Place {
     const length = this.#spanOf(slot, LENGTH)
     const first = this.#spanOf(slot, START)
@@ -308,7 +323,8 @@ export class PackedTable<V, Common> implements EntryTable<V> {
     const keyLength = this.#spanOf(slot, KEY_LENGTH)
     if (keyLength < key.length + ending.length) return false
     if (keyLength > key.length + ending.length) return this.keyAt(slot) === key + ending
-    // As many bytes as characters: each is one, or they differ.
+    // The stored key has as many bytes as the wanted key has characters, so the two can be equal
+    // only if each character is one byte.
     const { bytes, textStart } = this.placeOf(slot)
     return (
       areBytesOf(key, bytes, textStart - keyLength) &&

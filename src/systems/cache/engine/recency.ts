@@ -1,4 +1,4 @@
-/** Least recently used first. */
+/** Creates an order that evicts the least recently used entry first. */
 import { SlotLists } from './slot-lists.ts'
 import type { EvictionOrder } from './slots.ts'
 

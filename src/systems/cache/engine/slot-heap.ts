@@ -1,16 +1,19 @@
 /**
- * Slots by when their time is over. A binary heap from which any of them can be taken, in
+ * Orders slots by expiry time. It is a binary heap from which any slot can be removed in
  * logarithmic time.
  */
 import { grown } from './slots.ts'
 
 export class SlotHeap {
   readonly #heap: number[] = []
-  /** In the heap, counted from 1; 0: it is not there. */
+  /**
+   * The position of each slot in the heap, counted from 1. It is 0 for a slot that is not in the
+   * heap.
+   */
   #places = new Int32Array(0)
   #times = new Float64Array(0)
 
-  /** The earliest. */
+  /** The slot that expires first. */
   get first(): number | undefined {
     return this.#heap[0]
   }
@@ -24,7 +27,7 @@ export class SlotHeap {
     return this.#times[slot] as number
   }
 
-  /** @param time infinite: never */
+  /** @param time The expiry time, or infinity if the slot never expires. */
   set(slot: number, time: number): void {
     this.remove(slot)
     this.#times[slot] = time
@@ -33,7 +36,7 @@ export class SlotHeap {
     this.#rise(slot, this.#heap.length - 1)
   }
 
-  /** Nothing happens when it is not in the heap. */
+  /** Removes a slot. Does nothing if the slot is not in the heap. */
   remove(slot: number): void {
     const at = (this.#places[slot] as number) - 1
     if (at < 0) return

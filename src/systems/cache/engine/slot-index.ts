@@ -1,7 +1,7 @@
 /**
- * Finds slots by the hash of their key. It reads no keys but those whose hash is the wanted one,
- * and leaves nothing behind for the garbage collector: a map of JavaScript looks at other keys on
- * the way, and copies itself again and again while entries come and go.
+ * Finds slots by the hash of their key. A lookup reads only keys with the wanted hash, and the
+ * index creates no garbage. A JavaScript `Map`, in contrast, inspects other keys during a lookup
+ * and copies itself repeatedly as entries are added and removed.
  *
  *     const part = index.part(hash)
  *     for (let place = part.first(hash); ; place = part.next(place)) {
@@ -13,9 +13,12 @@ import { mixed32 } from '../../../base/index.ts'
 import { NONE } from './slot-lists.ts'
 import { grown } from './slots.ts'
 
-/** Each grows by itself, so that nobody waits until a million entries have moved. */
+/**
+ * The index is split into this many parts. Each grows independently, so that no operation has to
+ * wait for a million entries to be rehashed.
+ */
 const PARTS = 64
-/** The number of the part is in the highest bits of a hash. */
+/** The highest bits of a hash select the part. */
 const PART_SHIFT = 26
 const PLACES_MIN = 8
 
@@ -23,12 +26,12 @@ export class SlotIndex {
   readonly #parts = Array.from({ length: PARTS }, () => new IndexPart())
   #hashes: Int32Array
 
-  /** @param capacity slots that there is room for at once */
+  /** @param capacity The number of slots to allocate initially. */
   constructor(capacity: number) {
     this.#hashes = new Int32Array(capacity)
   }
 
-  /** Where a hash is, if it is anywhere. */
+  /** Returns the part of the index that is responsible for a hash. */
   part(hash: number): IndexPart {
     return this.#parts[hash >>> PART_SHIFT] as IndexPart
   }
@@ -51,14 +54,14 @@ export class SlotIndex {
 
 class IndexPart {
   /**
-   * Each place has a slot, or {@link NONE}, and its hash. At most half of them are taken. Who finds
-   * its place taken goes to the next one that is free.
+   * A hash table with linear probing. Each position holds a slot (or {@link NONE}) and its hash. At
+   * most half of the positions are occupied.
    */
   #places = emptyPlaces(PLACES_MIN)
   #mask = 2 * PLACES_MIN - 1
   #size = 0
 
-  /** Where a search begins. */
+  /** Returns the position where the search for a hash begins. */
   first(hash: number): number {
     return (hash << 1) & this.#mask
   }
@@ -67,7 +70,7 @@ class IndexPart {
     return (place + 2) & this.#mask
   }
 
-  /** {@link NONE}: the search ends here. */
+  /** Returns the slot at a position. {@link NONE} means that the search ends here. */
   slotAt(place: number): number {
     return this.#places[place] as number
   }
@@ -83,8 +86,8 @@ class IndexPart {
   }
 
   /**
-   * Those behind it that are not where they belong move up. Knuth, The Art of Computer Programming
-   * 3, 6.4, algorithm R.
+   * Removes a slot, and shifts the displaced entries after it back to close the gap. See Knuth, The
+   * Art of Computer Programming 3, 6.4, algorithm R.
    */
   remove(slot: number, ownHash: number): void {
     const places = this.#places
@@ -126,11 +129,12 @@ function emptyPlaces(count: number): Int32Array<ArrayBuffer> {
 }
 
 /**
- * FNV-1a over the even characters and over the odd ones, which takes less time than over all in a
- * row; with the bits mixed in the end. Within 32 bits with a sign, and never 0.
- * @param start a random number where others choose the keys: who knows it could choose such that
- *   all have the same hash
- * @param ending of the key, where it is not joined yet
+ * Hashes a key. It runs FNV-1a separately over the even and the odd characters, which is faster
+ * than one sequential pass, and then mixes the bits. The result is a signed 32-bit integer and
+ * never 0.
+ * @param start The seed. Use a random one if others choose the keys, because an attacker who knows
+ *   the seed could choose keys that all have the same hash.
+ * @param ending A suffix that is hashed as if it were appended to the key.
  */
 export function hashOf(key: string, start: number, ending = ''): number {
   let even = start

@@ -1,10 +1,10 @@
-/** Doubly linked lists of slots, each slot in one of them at most. */
+/** Doubly linked lists of slots. Each slot is in at most one list. */
 import { grown } from './slots.ts'
 
-/** No slot. */
+/** The value that stands for no slot. */
 export const NONE = -1
 
-// What is known of a slot lies side by side, since it is read together.
+// The offsets of a slot's fields, which are adjacent because they are read together.
 const OLDER = 0
 const YOUNGER = 1
 const LIST = 2
@@ -36,7 +36,7 @@ export class SlotLists {
     return this.#youngest[list] as number
   }
 
-  /** As the youngest of a list. */
+  /** Adds a slot as the youngest element of a list. */
   add(slot: number, list: number): void {
     const links = this.#links
     const before = this.#youngest[list] as number
@@ -59,7 +59,7 @@ export class SlotLists {
     else links[FIELDS * younger + OLDER] = older
   }
 
-  /** Youngest first. */
+  /** Iterates over the slots of a list, youngest first. */
   *slots(list: number): IterableIterator<number> {
     for (
       let slot = this.#youngest[list] as number;

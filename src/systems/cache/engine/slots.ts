@@ -1,39 +1,45 @@
 /**
- * Entries of a cache are numbered, and what is known of them is in flat arrays by that number
- * ("slot"): an entry costs a few dozen bytes besides its key and value, and nothing of it has to be
- * traced by the garbage collector.
+ * Each entry of a cache has a number, its slot, which indexes flat arrays of data about the
+ * entries. An entry thus costs a few dozen bytes besides its key and value, and the garbage
+ * collector does not have to trace any of that data.
  *
- * Whoever knows how many there may be makes the arrays as long at once. The system gives them
- * memory only where they are written to, while copying them when a million entries are there would
- * hold up all else for a while.
+ * Code that knows the maximum number of entries allocates the arrays at full length from the start.
+ * The operating system commits memory only for the pages that are written, whereas copying the
+ * arrays when they hold a million entries would block all other work for a while.
  */
 
-/** There is room for as many from the beginning. */
+/** The initial capacity, in slots. */
 export const SLOTS_MIN = 64
 
-/** What the order of eviction may depend on. */
+/** The data about entries that an eviction order may use. */
 export interface SlotFacts {
-  /** Of the key. */
+  /** Returns the hash of the slot's key. */
   hashOf(slot: number): number
   readonly sizes: Float64Array
-  /** What it took to compute the value, ms. */
+  /** How long it took to compute each value, in milliseconds. */
   readonly costs: Float32Array
 }
 
-/** In which order entries leave. */
+/** Decides the order in which entries are evicted. */
 export interface EvictionOrder {
-  /** A new entry; or one written again that had to make room for itself, after {@link remove}. */
+  /**
+   * Adds a new entry. It is also called, after {@link remove}, for an overwritten entry whose new
+   * value needed more room.
+   */
   add(slot: number): void
-  /** It was read, or written again: then its facts may have changed. */
+  /**
+   * Records that an entry was read or overwritten. After a write, its size and cost may have
+   * changed.
+   */
   use(slot: number, isWritten: boolean): void
   remove(slot: number): void
-  /** The entry to evict next; there is one. */
+  /** Returns the entry to evict next. The order must not be empty. */
   first(): number
   /** Makes room for slots below `capacity`. */
   grow(capacity: number, facts: SlotFacts): void
 }
 
-/** The same array with room for more. */
+/** Returns a copy of a typed array with a larger capacity. */
 export function grown<
   T extends Float64Array | Float32Array | Int32Array | Uint32Array | Uint16Array | Uint8Array,
 >(array: T, capacity: number): T {

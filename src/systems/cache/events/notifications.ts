@@ -1,8 +1,8 @@
 /**
- * Notifications: what happens to the entries of a namespace, published on a topic.
+ * Cache notifications: events about the entries of a namespace, published on a topic.
  *
- * An operation only leaves a note. Conditions are checked and messages written later, some at a
- * time, so that no operation waits for them.
+ * An operation only queues its event. Conditions are checked and messages are encoded later, in
+ * small batches, so that no operation waits for them.
  */
 import {
   BoundedQueue,
@@ -44,7 +44,7 @@ export const CACHE_EVENT_TYPES = [
 export type CacheEventType = (typeof CACHE_EVENT_TYPES)[number]
 
 const PARTS = ['metadata', 'performance'] as const
-/** What conditions can name. */
+/** The event fields that conditions can refer to. */
 const MEMBERS = [
   'event_type',
   'cache_key',
@@ -56,21 +56,23 @@ const MEMBERS = [
 ]
 
 export interface CacheNotification {
-  /** Where events are published. */
+  /** The topic on which events are published. */
   readonly topic: string
-  /** Default: all. */
+  /** The types of events to publish. Defaults to all types. */
   readonly on?: readonly CacheEventType[] | undefined
   /**
-   * Only events of which this holds: paths into the event with a value, or with `$eq`, `$ne`,
-   * `$lt`, `$lte`, `$gt`, `$gte`, `$in` or `$nin`.
+   * Publishes only the events that match this condition. Each key is a path into the event. Each
+   * value is either the expected value or a comparison with `$eq`, `$ne`, `$lt`, `$lte`, `$gt`,
+   * `$gte`, `$in` or `$nin`.
    * @example { 'cache_key.identifier': 'eurusd', 'new_value.bid': { $gte: 2 } }
    */
   readonly condition?: Readonly<Record<string, unknown>> | undefined
-  /** Further members of each event. */
+  /** Extra fields to add to each event. */
   readonly payload?: Readonly<Record<string, unknown>> | undefined
   /**
-   * `metadata`: the old and the new value, the level, and details of the operation; `performance`:
-   * how long it took. Default: `['metadata']`.
+   * The optional parts to include in each event. `metadata` adds the old and new values, the cache
+   * level and details of the operation. `performance` adds how long the operation took. Defaults to
+   * `['metadata']`.
    */
   readonly includes?: readonly (typeof PARTS)[number][] | undefined
 }
@@ -89,12 +91,15 @@ export interface CacheEvent {
   readonly oldValue?: RawJson | undefined
   readonly newValue?: RawJson | undefined
   readonly level?: CacheLevel | undefined
-  /** What may be long is {@link RawJson}. */
+  /** Details of the operation. Any value that may be long is a {@link RawJson}. */
   readonly details?: Readonly<Record<string, unknown>>
   readonly durationMs: number
 }
 
-/** Messages, and events for which there was no room. */
+/**
+ * The number of messages that were published or failed, and of events that were dropped because the
+ * backlog was full.
+ */
 export type NotificationCounts = Readonly<Record<'published' | 'failed' | 'left_out', number>>
 
 export interface NotificationsDeps {
@@ -120,9 +125,9 @@ interface Note {
 
 const WAITING_MAX = 10_000
 const WAITING_CHARACTERS_MAX = 16 * 2 ** 20
-/** Published at a time, in a few milliseconds. */
+/** The number of events published per batch, which takes a few milliseconds. */
 const TURN = 100
-/** Longer texts stay out of messages: subscribers can read the entry. */
+/** Longer values are omitted from messages. Subscribers can read the entry instead. */
 const TEXT_CHARACTERS_MAX = 2 ** 20
 const LOGGED_EVERY_MS = 60_000
 
@@ -144,8 +149,9 @@ export class Notifications {
   }
 
   /**
-   * @returns what ends it.
-   * @throws CacheInputError
+   * Starts publishing the events of a namespace.
+   * @returns A function that stops publishing them.
+   * @throws {CacheInputError} If the namespace or an option is invalid.
    */
   notify(namespace: string, notification: CacheNotification): Cancel {
     if (typeof namespace !== 'string' || namespace === '')
@@ -160,7 +166,7 @@ export class Notifications {
     }
   }
 
-  /** Whether there are any. */
+  /** Whether any notification is registered. */
   get isOn(): boolean {
     return this.#active.size > 0
   }
@@ -192,7 +198,7 @@ export class Notifications {
     this.#cancel ??= this.#deps.env.timers.after(0, () => this.#publishSome())
   }
 
-  /** An entry made room for others in memory. */
+  /** Reports that an entry was evicted from memory to make room for others. */
   evicted(copy: Copy, reason: Departure['reason']): void {
     const oldValue = loadedValue(copy)
     if (oldValue === undefined) return
@@ -206,7 +212,10 @@ export class Notifications {
     })
   }
 
-  /** Something that concerns several entries: one event for each namespace that `isMeant`. */
+  /**
+   * Reports an operation that affects several entries, with one event for each namespace that
+   * `isMeant` accepts.
+   */
   happenedIn(isMeant: (namespace: string) => boolean, event: Omit<CacheEvent, 'key'>): void {
     for (const namespace of this.#active.keys()) {
       if (isMeant(namespace))
@@ -214,7 +223,7 @@ export class Notifications {
     }
   }
 
-  /** Publishes all that waits. */
+  /** Publishes all queued events. */
   flush(): void {
     while (this.#waiting.length > 0) this.#publishNext()
   }
@@ -265,7 +274,7 @@ export class Notifications {
       operation_metadata: event.details ?? {},
     }
     if (!holds({ ...subject, ...metadata })) return
-    // One for each message: nodes pass on one message of an id.
+    // Each message needs its own id, because nodes forward only one message per id.
     const id = this.#deps.env.random.ulid()
     const message = {
       topic,
@@ -290,7 +299,10 @@ export class Notifications {
   }
 }
 
-/** @throws CacheInputError */
+/**
+ * Validates a notification and compiles its condition.
+ * @throws {CacheInputError} If an option is invalid.
+ */
 function activeOf(notification: CacheNotification): Active {
   const problem = optionProblem('notify', notification, OPTIONS)
   if (problem !== undefined) throw new CacheInputError(problem)
@@ -323,7 +335,10 @@ function unknownAmong(
     : `option '${option}' of notify can not have '${unknown}'; there are ${known.join(', ')}`
 }
 
-/** As they are now, whatever the program does with them later. */
+/**
+ * Encodes the payload's fields now, so that later changes by the application do not affect the
+ * events.
+ */
 function membersOf(payload: object): Readonly<Record<string, unknown>> {
   try {
     return Object.fromEntries(
@@ -348,7 +363,7 @@ interface Metadata {
   readonly [name: string]: unknown
 }
 
-/** Long texts become null, and `left_out` names them. */
+/** Replaces long values with null, and lists their names in `left_out`. */
 function withoutLongTexts({ operation_metadata: details, ...values }: Metadata): Metadata {
   const isLong = (value: unknown): boolean =>
     value instanceof RawJson && value.text.length > TEXT_CHARACTERS_MAX

@@ -1,7 +1,7 @@
 /**
- * Which operations become events: those that programs and clients ask of this node, whichever nodes
- * take part. So there is one event for each, also where all nodes notify. Operations that only read
- * are none.
+ * Turns operations into events. A node reports only the operations that applications and clients
+ * request from it, whichever other nodes take part. Each operation therefore produces one event,
+ * even if notifications are registered on all nodes. Read-only operations produce none.
  */
 import { type Env, isThenable } from '../../../base/index.ts'
 import {
@@ -25,7 +25,7 @@ export interface EventfulDeps {
   readonly notifications: Notifications
 }
 
-/** The same levels, for programs. */
+/** Wraps the cache levels so that the application's operations produce events. */
 export function eventfulLevels(
   levels: Levels,
   { clock, copies, notifications }: EventfulDeps,
@@ -36,7 +36,7 @@ export function eventfulLevels(
     rewrite: (...write) => !notifications.isOn && levels.rewrite(...write),
 
     write(key, value, metadata, options, readAt) {
-      // A null is the trace of a load that found nothing.
+      // A null value only records that a load found nothing, so it produces no event.
       if (!notifications.wants(key.namespace) || value.text === NONE_TEXT)
         return levels.write(key, value, metadata, options, readAt)
       const startedMs = clock.monotonic()
@@ -83,7 +83,7 @@ export function eventfulLevels(
   }
 }
 
-/** The same answers, for clients. */
+/** Wraps the request handler so that clients' operations produce events. */
 export function eventfulRequests(
   requests: Pick<CacheRequests, 'answer'>,
   { clock, copies, notifications }: EventfulDeps,
@@ -106,7 +106,7 @@ export function eventfulRequests(
   }
 }
 
-/** What this node has in memory. */
+/** Returns the value that this node has in memory for a key. */
 function presentValue(copies: Pick<Copies, 'peek'>, key: CacheKey): RawJson | undefined {
   const copy = copies.peek(keyText(key))
   return copy && loadedValue(copy)
@@ -145,7 +145,7 @@ function answered(
       readonly count: number
       readonly keys: readonly string[]
     }
-    // What is restored without a namespace goes to those it was in.
+    // A restore without a namespace returns each entry to its original namespace.
     const isMeant = (one: string) =>
       namespace === '' ? keys.some((text) => text.startsWith(`${one}:`)) : one === namespace
     const details = { operation: operation_type, pattern: identifiers, count }
@@ -156,7 +156,7 @@ function answered(
   }
 }
 
-/** Undefined: nothing was changed. */
+/** Returns the event for a request, or undefined if the request changed nothing. */
 function changeOf(
   request: CacheRequest,
   { cache_level: level }: CacheResponse,
@@ -176,7 +176,8 @@ function changeOf(
     }
   }
   if (structure !== undefined && operation === 'structure' && member('changed').text === 'true') {
-    // Whole structures are long, and their operations many.
+    // The event omits the old and new values, because whole structures are large and operations on
+    // them are frequent.
     const details = {
       structure_type: structure.structure_type,
       operation: structure.operation,

@@ -1,7 +1,8 @@
 /**
- * What programs with a location manager (of the Python implementation) publish for the caches of
- * another cluster: an entry to hold there, or one that is out of date. A pinned or migrated entry
- * is one like all others here: it stays as long as it is worth its place.
+ * Reads the messages that applications using the Python implementation's location manager publish
+ * for the caches of another cluster. A message carries an entry to store, or names one that is out
+ * of date. Pinned and migrated entries get no special treatment here: they are evicted like any
+ * other entry.
  */
 import { keptValue, type Message, RawJson, sliceAt } from '../../../wire/index.ts'
 import type { Copy } from '../copies/copy.ts'
@@ -18,9 +19,9 @@ interface ReplicatedEntry {
 }
 
 /**
- * Without a value: the entry is out of date.
- * @param writer who sent it.
- * @throws CacheInputError
+ * Converts such a message into a copy. A copy without a value means that the entry is out of date.
+ * @param writer The sender of the message.
+ * @throws {CacheInputError} If the message is invalid.
  */
 export function readReplicated(
   payload: Readonly<Record<string, unknown>>,

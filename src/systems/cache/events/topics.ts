@@ -1,8 +1,8 @@
 /**
- * Messages that other clusters publish about caches. What they invalidate is removed here too, and
- * what they replicate to this cluster is stored, on each node that gets the message. Their
- * coordination (warming, migration, checks) is only logged: entries come when they are read, and
- * nodes compare them by themselves.
+ * Handles the messages that other clusters publish about caches. Each node that receives such a
+ * message removes the entries it invalidates, or stores the entry it replicates to this cluster.
+ * Coordination messages (warming, migration, checks) are only logged, because nodes fetch entries
+ * when they are read and compare them on their own.
  */
 import { type Env, type LogScope, printable } from '../../../base/index.ts'
 import { logOncePer, type OncePer } from '../../../telemetry/index.ts'
@@ -17,7 +17,7 @@ import type { Fetching } from '../loading/fetch.ts'
 import { readReplicated } from './replicated.ts'
 
 const COORDINATION = 'cache.coordination'
-/** What comes so is sent to nobody: other nodes get the message themselves. */
+/** Options that send a change to no other node, because each node receives the message itself. */
 const HERE = { ...ORDINARY, cache_levels: [] }
 
 export interface CacheTopicsDeps {
@@ -26,21 +26,21 @@ export interface CacheTopicsDeps {
   readonly copies: Pick<Copies, 'drop' | 'keep'>
   readonly fetching: Pick<Fetching, 'invalidated'>
   readonly others: () => Pick<Replication, 'changed' | 'invalidated' | 'isOutdated'> | undefined
-  /** Undefined before the start. */
+  /** Returns the fabric, or undefined before the node has started. */
   readonly fabric: () => Pick<FabricHost, 'allowsCluster'> | undefined
 }
 
 const LOGGED_EVERY_MS = 60_000
 
 export class CacheTopics {
-  /** Patterns of what {@link receive} takes. */
+  /** The topic patterns of the messages that {@link receive} handles. */
   readonly patterns: readonly string[]
   readonly #deps: CacheTopicsDeps
   readonly #log: LogScope
   readonly #oncePer: OncePer
-  /** Messages that invalidate or store something. */
+  /** The number of invalidation and replication messages that were applied or refused. */
   readonly #counts = { applied: 0, refused: 0 }
-  /** The topic of entries that others store in this cluster. */
+  /** The topic on which other clusters publish entries for this cluster to store. */
   readonly #replication: string
 
   constructor(deps: CacheTopicsDeps) {
@@ -95,7 +95,7 @@ export class CacheTopics {
         ? pattern
         : keyText(cacheKeyOf(cache_key as CacheKeyInit | undefined))
     fetching.invalidated((key) => matchesEntry(subject, key))
-    // Noted, so that no older copy comes back.
+    // Record the invalidation, so that no older copy comes back from another node.
     others()?.invalidated(subject, env.clock.wall(), HERE)
     const removed = await copies.drop((copy) => matchesEntry(subject, copy.key), cluster)
     if (this.#log.debugOn)

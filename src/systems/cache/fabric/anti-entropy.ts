@@ -1,9 +1,9 @@
 /**
- * Finds what this node missed, and what others did: now and then, and whenever a node appears, it
- * compares recent changes with one.
+ * Anti-entropy finds the changes that this node or its peers have missed. Periodically, and
+ * whenever a node appears, this node compares its recent changes with a peer.
  *
- * Between nodes of this implementation one hash for all changes travels first, and then only what
- * differs (change-tree.ts). A node of the Python implementation sends a digest of all it holds.
+ * Nodes of this implementation first exchange one hash of all changes, and then only what differs
+ * (see change-tree.ts). A Python node sends a digest of everything it holds.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type {
@@ -28,16 +28,17 @@ export interface ComparingDeps {
   readonly copies: Copies
   readonly changes: Changes
   readonly network: Pick<CacheNetwork<CacheDigestRequest | CacheDigestResponse>, 'peers' | 'send'>
-  /** Takes in a change. True: it was news. */
+  /** Applies a change from another node. Returns true if the change was new to this node. */
   applyChange(change: CacheChange): boolean
   /**
    * Sends a change to a node that lacks it.
-   * @param copy for one that has an older value
+   * @param copy The current copy, to send along to a node that has an older value.
    */
   sendChange(nodeId: string, change: CacheChange, copy?: Copy): void
   /**
-   * This node was out of touch with most others for longer than deletions are known.
-   * @param before Unix seconds: what is older may be out of date
+   * Called when this node was cut off from most other nodes for longer than deletions are
+   * remembered.
+   * @param before Copies written before this time, in Unix seconds, may be out of date.
    */
   returned(before: number): void
 }
@@ -49,18 +50,22 @@ interface Question extends Partial<PartsQuestion> {
 }
 
 /**
- * A node may be away for this part of the time that changes are known; the rest is for finding
- * them.
+ * A node may be unreachable for this fraction of the time for which changes are remembered. The
+ * remainder is left for finding the changes that it missed.
  */
 const AWAY_SHARE = 2 / 3
 const LOOK_MS = 2_000
 const COMPARED_EVERY_MS = 60_000
 /**
- * Of several nodes that appear at once, only some are compared with: all of a part know the same.
+ * If several nodes appear at once, this node compares with at most this many, because all nodes on
+ * one side of a partition know the same changes.
  */
 const COMPARED_AT_ONCE = 3
 const COMPARED_AFTER_MS = 500
-/** A new process compares by itself. */
+/**
+ * A peer that started less than this long ago begins a comparison itself, so established nodes do
+ * not begin one with it.
+ */
 const NEW_SECONDS = 30
 
 export class AntiEntropy {
@@ -69,7 +74,7 @@ export class AntiEntropy {
   readonly #clock: Env['clock']
   readonly #random: Env['random']
   readonly #timers: Env['timers']
-  /** By the id of the question. */
+  /** The unanswered requests, by request id. */
   readonly #waiting = new Map<string, Question>()
   readonly #presence: Presence
   readonly #startedAt
@@ -93,7 +98,10 @@ export class AntiEntropy {
     this.#startedAt = clock.wall()
   }
 
-  /** The node came back just now, and may hold what was deleted. */
+  /**
+   * Returns whether a node has only just returned from a long absence and may still hold deleted
+   * entries.
+   */
   isDoubtful(nodeId: string): boolean {
     return this.#presence.isDoubtful(nodeId)
   }
@@ -143,7 +151,7 @@ export class AntiEntropy {
         if (known === undefined || isLaterChange(change, known)) this.#deps.sendChange(from, change)
       }
     }
-    // There is more than fits into an answer.
+    // If the differences did not fit into one response, continue with the remaining slots.
     const { from_slot, to_slot } = asked.range
     const rest = recent.from_slot > from_slot ? recent.from_slot - 1 : asked.rest
     if (rest !== undefined && rest < to_slot) this.#compare(asked.peer, rest)
@@ -166,7 +174,7 @@ export class AntiEntropy {
     return Math.min(HELD_SECONDS, this.#deps.changes.coveredSeconds) * AWAY_SHARE
   }
 
-  /** @param toSlot default: all of them */
+  /** @param toSlot The newest slot to compare. By default all slots are compared. */
   #compare(peer: CachePeer, toSlot?: number): void {
     const range = this.#deps.changes.sums(toSlot)
     const root = peer.comparesRoots ? rootQuestion(range) : undefined
@@ -193,8 +201,8 @@ export class AntiEntropy {
   }
 
   /**
-   * What a node answers that knows our kind of changes. Undefined: the question is for a digest of
-   * everything.
+   * Builds the response to a request that compares recent changes. Returns undefined if the request
+   * asks for a full digest instead.
    */
   #answerOf(request: CacheDigestRequest): Pick<CacheDigestResponse, 'recent' | 'sums'> | undefined {
     const { parts, recent, root } = request
@@ -207,8 +215,8 @@ export class AntiEntropy {
   }
 
   /**
-   * All that a node of the Python implementation holds. What is missing here is fetched when it is
-   * needed.
+   * Compares with the digest of everything that a Python node holds. Entries that are missing here
+   * are fetched later, when they are needed.
    */
   #compareAll(from: string, { entries }: CacheDigest): void {
     for (const { key, timestamp } of Object.values(entries)) {

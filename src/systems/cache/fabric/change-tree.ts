@@ -1,25 +1,29 @@
 /**
- * Recent changes as a tree: one hash for all of them, below it a sum for each slot of time, and
- * below that sums for parts of a slot. Nodes that compare go down only where they differ.
+ * Arranges recent changes as a tree: one root hash for all of them, a checksum for each time slot
+ * below it, and checksums for the parts of a slot below those. Two nodes descend only into the
+ * branches that differ.
  */
 import { MerkleTree } from '../../../base/index.ts'
 import type { CacheChangeParts, CacheChangeRoot, CacheChangeSums } from '../../../wire/index.ts'
 import { sha256 } from '../keys.ts'
 import type { Changes } from './changes.ts'
 
-/** The other node may have begun to forget them. */
+/**
+ * This many of the oldest slots are not compared, because the other node may have begun to discard
+ * them.
+ */
 const OLDEST_LEFT_OUT = 2
-/** In one question, about 40 KB. */
+/** The maximum number of parts in one request, which makes it about 40 KB. */
 const PARTS_MAX = 2_000
 
-/** What asks a node whether it knows the same changes. */
+/** Builds the request that asks a node whether it knows the same changes. */
 export function rootQuestion({ sums, to_slot, ...range }: CacheChangeSums): CacheChangeRoot {
   const from_slot = range.from_slot + OLDEST_LEFT_OUT
   const asked = Object.entries(sums).filter(([slot]) => Number(slot) >= from_slot)
   return { from_slot, to_slot, root: rootOf(Object.fromEntries(asked)) }
 }
 
-/** Of sums by slot. */
+/** Returns the Merkle root of the slots' checksums. */
 export function rootOf(sums: CacheChangeSums['sums']): string {
   return new MerkleTree(
     sha256,
@@ -29,11 +33,14 @@ export function rootOf(sums: CacheChangeSums['sums']): string {
 
 export interface PartsQuestion {
   readonly parts: CacheChangeParts
-  /** The newest slot that differs too, and has to wait: a question has a limit. */
+  /** The newest differing slot that did not fit into this request and must be compared later. */
   readonly rest: number | undefined
 }
 
-/** What asks a node for the changes that differ, newest first. Undefined: none do. */
+/**
+ * Builds the request that asks a node for the changes that differ, newest first. Returns undefined
+ * if there are no differences.
+ */
 export function partsQuestion(
   changes: Pick<Changes, 'parts' | 'sums'>,
   theirs: CacheChangeSums,
@@ -47,7 +54,8 @@ export function partsQuestion(
   let count = 0
   for (const slot of slots) {
     if (count >= PARTS_MAX) return { parts, rest: Number(slot) }
-    // A node that lacks a slot sends it as a whole.
+    // If the other node has nothing for a slot, send no parts, so that the slot is compared as a
+    // whole.
     parts[slot] = theirs.sums[slot] === undefined ? [] : changes.parts(Number(slot))
     count += 1 + parts[slot].length
   }

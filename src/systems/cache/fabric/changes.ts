@@ -1,14 +1,15 @@
 /**
- * What changed of late, at any node: which entries, when, by whom, but no values.
+ * The log of recent changes on all nodes. It records which entries changed, when, and on which
+ * node, but no values.
  *
- * Nodes compare it to find out what they missed. It is divided into slots by the time of writing,
- * and each slot has a sum over its changes, so that nodes with equal sums need not list anything.
- * What is older than {@link HELD_SECONDS} is not compared any more: a node that was away for longer
- * drops what it had (presence.ts). So the cost depends on how much is written, not on how much is
- * held.
+ * Nodes compare their logs to find what they missed. The log is divided into slots by write time,
+ * and each slot has a checksum of its changes, so nodes with equal checksums do not have to list
+ * anything. Changes older than {@link HELD_SECONDS} are no longer compared; a node that was
+ * unreachable for longer drops its old entries instead (see presence.ts). The cost therefore
+ * depends on the write rate, not on the size of the cache.
  *
- * Each write is noted and kept for half an hour, so changes lie outside of the heap: as objects
- * they would keep the garbage collector busy, and everybody else waiting.
+ * Every write is recorded and kept for half an hour, so the changes are stored outside the heap. As
+ * objects they would cause frequent garbage collection, which delays all other work.
  */
 import { type Clock, hash64, hex64 } from '../../../base/index.ts'
 import {
@@ -26,58 +27,75 @@ import { keyText } from '../keys.ts'
 import { matchesEntry } from '../levels.ts'
 import { type ChangeOrigin, createChangeCodec } from './held-change.ts'
 
-/** Deletions are known this long. */
+/** How long deletions and other changes are remembered. */
 export const HELD_SECONDS = 1_800
 const SLOT_SECONDS = 10
 const SLOTS = HELD_SECONDS / SLOT_SECONDS
-/** About 15 MB. */
+/** The maximum number of changes in the log, which take about 15 MB. */
 const CHANGES_MAX = 50_000
-/** Of their names. More than one frame can bring. */
+/**
+ * The maximum total length of the logged keys and patterns. It is more than a single frame can
+ * carry.
+ */
 const CHARACTERS_MAX = 32 * 2 ** 20
-/** Each is compared with what comes in. */
+/**
+ * The maximum number of remembered invalidation patterns. Incoming copies are matched against each
+ * of them.
+ */
 const PATTERNS_MAX = 1_000
 /**
- * With each new change so many old ones are forgotten. All at once would hold up everything else.
+ * The number of old changes discarded with each new one. Discarding them all at once would block
+ * other work.
  */
 const FORGOTTEN_AT_ONCE = 4
-/** Whenever nodes compare, in a few milliseconds. */
+/**
+ * The number of old changes discarded at each comparison between nodes, which takes a few
+ * milliseconds.
+ */
 const FORGOTTEN_A_MINUTE = 5_000
-/** A list ends with the slot that exceeds this. */
+/** A list of changes ends with the slot that brings it to at least this length. */
 const LISTED_MIN = 1_000
-/** A slot with fewer changes is listed as a whole. */
+/** A slot with fewer changes than this is listed in full instead of being split into parts. */
 const PARTED_MIN = 8
-/** As text in a message, on average. */
+/** The average size of a change as text in a message. */
 const CHANGE_BYTES = 200
 const SUM_BYTES = 19
-/** More than can be compared, a power of two. */
+/**
+ * The number of lists in the ring of slots. It is a power of two, and larger than the number of
+ * slots that can be compared.
+ */
 const LISTS = 1_024
 
-/** @param hashStart a random number, since others choose the keys */
+/** @param hashStart The hash seed. It should be random, because others choose the keys. */
 export class Changes {
   readonly #wall: Pick<Clock, 'wall'>['wall']
-  /** The latest change of each entry and pattern. */
+  /** The latest change of each entry and of each invalidation pattern. */
   readonly #table: PackedTable<CacheChange, ChangeOrigin>
   readonly #patterns = new Map<string, CacheChange>()
   /** The changes of each slot. */
   readonly #lists = new SlotLists(LISTS)
   /**
-   * Of each list, which slot it is for, and the sum of its changes, independent of their order;
-   * undefined: nobody has asked since the latest one.
+   * For each list, the slot that it currently holds (`#numbers`) and the order-independent checksum
+   * of its changes (`#sums`). A checksum is undefined if it has not been requested since the slot
+   * last changed.
    */
   readonly #numbers = new Float64Array(LISTS).fill(Number.NaN)
   readonly #sums = new Array<string | undefined>(LISTS).fill(undefined)
   #characters = 0
-  /** Of the latest pattern: most copies are newer, and need not be compared with any. */
+  /**
+   * The time of the latest invalidation by pattern. Most copies are newer, so they need not be
+   * matched against any pattern.
+   */
   #invalidatedAt = 0
-  /** No slot before it has changes. */
+  /** No slot before this one has changes. */
   #first = Number.POSITIVE_INFINITY
   /** The latest slot that ever had changes. */
   #last = Number.NEGATIVE_INFINITY
-  /** Slots before it are not complete, for want of room. */
+  /** Slots before this one are incomplete, because changes were discarded for lack of space. */
   #lowest = Number.NEGATIVE_INFINITY
   /**
-   * The slot of most changes, since it was the present one a moment ago; and the oldest one that
-   * was compared then.
+   * The slot that was current at the last check, into which most changes fall (`#usual`), and the
+   * oldest slot that was still compared at that time (`#usualOldest`).
    */
   #usual = Number.NaN
   #usualOldest = Number.NEGATIVE_INFINITY
@@ -88,7 +106,10 @@ export class Changes {
     this.#lists.grow(CHANGES_MAX + 1)
   }
 
-  /** False: it was known, or a later one of the same subject is. */
+  /**
+   * Records a change. Returns false if this change, or a later one for the same entry or pattern,
+   * is already known.
+   */
   note(change: CacheChange): boolean {
     this.#forgetAhead()
     const { invalidation_pattern: pattern, source_node: writer, timestamp } = change
@@ -122,8 +143,9 @@ export class Changes {
   }
 
   /**
-   * Notes that an entry was written again, and finds the time for it.
-   * @param from the earliest. Undefined: {@link note} it, and nothing happened
+   * A fast path that records a repeated write of an entry and returns the timestamp for it. If it
+   * returns undefined, nothing has changed and the caller must use {@link note}.
+   * @param from The earliest acceptable timestamp.
    */
   renew(text: string, writer: string, from: number): number | undefined {
     const change = this.#table.slotOf(text)
@@ -145,14 +167,14 @@ export class Changes {
     return at
   }
 
-  /** The latest change of an entry by itself. */
+  /** Returns the latest change of an entry, ignoring invalidations by pattern. */
   latest(text: string): CacheChange | undefined {
     this.#forgetAhead()
     const change = this.#find(text)
     return change === NONE ? undefined : this.#table.valueAt(change, text)
   }
 
-  /** A change after which a copy is out of date. */
+  /** Returns a change that makes a copy out of date, if there is one. */
   outdating(copy: Pick<Copy, 'key' | 'writtenAt' | 'writer'>): CacheChange | undefined {
     const { key, writer, writtenAt } = copy
     this.#forgetAhead()
@@ -175,8 +197,8 @@ export class Changes {
   }
 
   /**
-   * When an entry last changed, by itself, or with others at a time that is still to come here.
-   * Unix seconds
+   * Returns when an entry last changed, in Unix seconds. Invalidations by pattern are considered
+   * only while the latest of them is in the future by this node's clock.
    */
   changedAt(key: CacheKey): number | undefined {
     this.#forgetAhead()
@@ -186,16 +208,19 @@ export class Changes {
       : this.#withInvalidations(key, at)
   }
 
-  /** When an entry last changed, by itself or with others. 0: that is not known. Unix seconds */
+  /**
+   * Returns when an entry last changed or was invalidated by a pattern, in Unix seconds. Returns 0
+   * if no change is known.
+   */
   outdatedAt(key: CacheKey): number {
     this.#forgetAhead()
     return this.#withInvalidations(key, this.#changedByItselfAt(key)) ?? 0
   }
 
   /**
-   * What another node needs to compare.
-   * @param toSlot default: the newest.
-   * @param fromSlot default: the oldest that is compared
+   * Returns the checksums that another node needs for a comparison.
+   * @param toSlot The last slot to include. Defaults to the newest.
+   * @param fromSlot The first slot to include. Defaults to the oldest that is still compared.
    */
   sums(toSlot?: number, fromSlot = 0): CacheChangeSums {
     const from_slot = Math.max(this.#oldestCompared(), fromSlot)
@@ -209,7 +234,7 @@ export class Changes {
     return { from_slot, to_slot, sums: found }
   }
 
-  /** The changes known here in slots that differ. */
+  /** Returns this node's changes in the slots whose checksums differ from the other node's. */
   differences({ from_slot, sums: theirs, to_slot }: CacheChangeSums): CacheChangeList {
     const from = Math.max(from_slot, this.#oldestCompared())
     const differing: number[] = []
@@ -225,8 +250,9 @@ export class Changes {
   }
 
   /**
-   * Sums of a slot in as many parts as make a question and its answer short together. Empty: it has
-   * few changes.
+   * Splits a slot into parts and returns their checksums. The number of parts minimizes the
+   * combined size of the request and its response. Returns an empty list if the slot has only a few
+   * changes.
    */
   parts(number: number): readonly string[] {
     const list = this.#listOf(number)
@@ -237,7 +263,7 @@ export class Changes {
       : this.#sumsIn(list, 2 ** Math.round(Math.log2(size * (CHANGE_BYTES / SUM_BYTES)) / 2))
   }
 
-  /** The changes known here in parts that differ. */
+  /** Returns this node's changes in the parts whose checksums differ from the other node's. */
   differencesInParts(theirs: CacheChangeParts): CacheChangeList {
     const oldest = this.#oldestCompared()
     const slots: number[] = []
@@ -257,7 +283,12 @@ export class Changes {
     return { from_slot: 0, slots, parts, changes }
   }
 
-  /** @param chosen among so many parts; default: all */
+  /**
+   * Returns the changes in a slot.
+   * @param parts The number of parts that the slot is split into. The default, 0, returns all
+   *   changes.
+   * @param chosen The parts whose changes are returned.
+   */
   inSlot(number: number, parts = 0, chosen: readonly number[] = []): CacheChange[] {
     const list = this.#listOf(number)
     const found: CacheChange[] = []
@@ -271,7 +302,7 @@ export class Changes {
     return found
   }
 
-  /** How far back it reaches without a gap. */
+  /** How far back the log reaches without a gap. */
   get coveredSeconds(): number {
     return (this.#present() - this.#oldest() + 1) * SLOT_SECONDS
   }
@@ -292,20 +323,24 @@ export class Changes {
     return this.#table.size > CHANGES_MAX || this.#characters > CHARACTERS_MAX
   }
 
-  /** Neither what nobody compares any more, nor what a wrong clock puts into a far future. */
+  /**
+   * Returns whether a slot takes part in comparisons. It does not if it is too old, or so far in
+   * the future that a clock must have been wrong.
+   */
   #isCompared(number: number): boolean {
     if (number === this.#usual) return true
     const now = this.#present()
     this.#usualOldest = this.#oldest()
-    // Not a number is neither.
+    // The condition is negated so that NaN is rejected too.
     if (!(number >= this.#usualOldest && number <= now + SLOTS)) return false
     if (number === now) this.#usual = number
     return true
   }
 
   /**
-   * {@link NONE}: nothing is known, or only from a time that nobody compares: who missed what came
-   * after it would believe it for ever.
+   * Finds the latest change of an entry. Returns {@link NONE} if there is none or if it is too old
+   * to be compared, because a node that missed a later change would otherwise trust the old one for
+   * ever.
    */
   #find(text: string): number {
     const change = this.#table.slotOf(text)
@@ -346,8 +381,8 @@ export class Changes {
   }
 
   /**
-   * The clock was set back: what was noted while it was far ahead is forgotten. It would win over
-   * all that happens from now on. AntiEntropy brings back what others know.
+   * After the clock has been set back, discards the changes recorded while it was far ahead, which
+   * would otherwise win over all new changes. `AntiEntropy` restores those that other nodes know.
    */
   #forgetAhead(): void {
     const newest = this.#present() + SLOTS
@@ -370,7 +405,10 @@ export class Changes {
     return this.#numbers[list] === number && this.#lists.oldest(list) !== NONE ? list : NONE
   }
 
-  /** Forgets some of what is too old, and what is too much. */
+  /**
+   * Discards up to `max` changes that are too old, and as many more as are needed to stay within
+   * the limits.
+   */
   #forgetOldest(max: number): void {
     for (let spare = max; this.#table.size > 0; spare--) {
       while (this.#listOf(this.#first) === NONE) this.#first++
@@ -391,7 +429,10 @@ export class Changes {
     return this.#usualOldest
   }
 
-  /** Independent of the order of the changes. Empty: a part has none. */
+  /**
+   * Returns the checksum of each part of a list, which is independent of the order of the changes.
+   * A part without changes has an empty string.
+   */
   #sumsIn(list: number, parts: number): string[] {
     const found = new Uint32Array(2 * parts)
     for (const change of list === NONE ? [] : this.#lists.slots(list)) {
@@ -409,7 +450,7 @@ export class Changes {
     })
   }
 
-  /** Undefined: it has no changes. */
+  /** Returns the checksum of a slot, or undefined if the slot has no changes. */
   #sumOf(number: number): string | undefined {
     const list = this.#listOf(number)
     if (list === NONE) return undefined
@@ -420,7 +461,7 @@ export class Changes {
     return sum
   }
 
-  /** The time of the latest change: `at`, or that of a later invalidation. */
+  /** Returns `at`, or the time of the latest matching invalidation if that is later. */
   #withInvalidations(key: CacheKey, at: number | undefined): number | undefined {
     let latest = at
     for (const { invalidation_pattern: pattern, timestamp } of this.#patterns.values()) {
@@ -435,12 +476,15 @@ export class Changes {
   }
 }
 
-/** What it is about: changes of one subject replace each other. */
+/**
+ * Returns the key or pattern that a change applies to. A later change with the same subject
+ * replaces an earlier one.
+ */
 export function subjectOf({ invalidation_pattern: pattern, key }: CacheChange): string {
   return pattern === '' ? keyText(key) : `\n${pattern}`
 }
 
-/** The order of copies (`isNewer`), as far as it depends on when and by whom they were written. */
+/** Orders changes by write time and then by writer, as `isNewer` orders copies. */
 export function isLaterChange(a: CacheChange, b: CacheChange): boolean {
   return isLater(a.timestamp, a.source_node, b.timestamp, b.source_node)
 }
@@ -449,7 +493,7 @@ function isLater(at: number, by: string, thanAt: number, thanBy: string): boolea
   return at === thanAt ? compareCodePoints(by, thanBy) > 0 : at > thanAt
 }
 
-/** The same at each node. */
+/** Returns the part that a subject belongs to. The result is the same on every node. */
 function partOf(name: string, parts: number): number {
   return parts === 1 ? 0 : hash64(name)[0] % parts
 }

@@ -1,6 +1,6 @@
 /**
- * Questions to other nodes for an entry that is not here. The few nodes that most likely have it
- * are asked at the same time, and the others only if none of them has it.
+ * Asks other nodes for an entry that this node does not have. The few nodes most likely to have it
+ * are asked in parallel, and the others only if none of those has it.
  */
 import type { Clock, Env } from '../../../base/index.ts'
 import type { CacheKey } from '../../../wire/index.ts'
@@ -9,9 +9,9 @@ import type { CachePeer } from './peers.ts'
 
 export interface EntryLookupDeps {
   readonly env: Pick<Env, 'clock' | 'timers' | 'random'>
-  /** False: the question did not leave. */
+  /** Sends a request for an entry. Returns false if it could not be sent. */
   ask(nodeId: string, requestId: string, key: CacheKey): boolean
-  /** Whether nobody can have a later copy. */
+  /** Returns whether a copy is known to be the latest, so that no node can have a newer one. */
   isLatest(copy: Copy): boolean
 }
 
@@ -22,11 +22,18 @@ export interface Answer {
 
 const ASKED_FIRST = 3
 const ASKED_MAX = 32
-/** Once there is a copy, a later one of another node is waited for this long. */
+/**
+ * After the first copy has arrived, the lookup waits this long for a newer one from another node.
+ */
 const GRACE_MS = 30
-/** A node that does not answer holds up the others no longer than this. */
+/**
+ * The timeout of one round. An unresponsive node delays asking the remaining nodes by at most this
+ * long.
+ */
 const ROUND_MS = 1_000
-/** Then it is known whether a node without a link is gone. */
+/**
+ * How long a node is skipped after its link was lost. By then it is known whether the node is down.
+ */
 const DOUBTED_MS = 5_000
 
 interface Question {
@@ -36,9 +43,9 @@ interface Question {
 
 export class EntryLookup {
   readonly #deps: EntryLookupDeps
-  /** By the ids of the requests. */
+  /** The unanswered requests, by request id. */
   readonly #waiting = new Map<string, Question>()
-  /** Nodes whose link broke, and when. */
+  /** The nodes whose link was lost, with the time of the loss. */
   readonly #lostMs = new Map<string, number>()
 
   constructor(deps: EntryLookupDeps) {
@@ -46,8 +53,9 @@ export class EntryLookup {
   }
 
   /**
-   * @param peers the likeliest first.
-   * @returns the newest of their copies
+   * Asks peers for an entry.
+   * @param peers The nodes to ask, with those most likely to have the entry first.
+   * @returns The newest of the copies received.
    */
   async find(
     key: CacheKey,
@@ -66,7 +74,7 @@ export class EntryLookup {
     return undefined
   }
 
-  /** What all of them have, within the time. */
+  /** Asks the peers in a single round, and returns every copy that arrives before the timeout. */
   findAll(
     key: CacheKey,
     peers: readonly CachePeer[],
@@ -82,8 +90,8 @@ export class EntryLookup {
   }
 
   /**
-   * A link was made or lost. Without one a node may be gone, so nobody waits for its answers until
-   * that is known.
+   * Called when a link goes up or down. A node without a link may be down, so lookups do not wait
+   * for its replies until its state is known.
    */
   linked(nodeId: string, isUp: boolean): void {
     this.#lostMs.delete(nodeId)
@@ -104,8 +112,9 @@ export class EntryLookup {
   }
 
   /**
-   * @param isEnough ends the round early
-   * @param graceMs how long to wait on after the first copy
+   * Asks several peers in parallel and collects their copies.
+   * @param isEnough Ends the round early if it returns true for a copy.
+   * @param graceMs How long to keep waiting after the first copy has arrived.
    */
   #round(
     key: CacheKey,

@@ -1,28 +1,28 @@
 /**
- * A change as it lies in memory: its time, the text of its key, and one object for all of the same
- * namespace by the same node.
+ * The packed in-memory layout of a change: its time, the text of its key, and one object shared by
+ * all changes that the same node made in the same namespace.
  */
 import { copiedText } from '../../../base/index.ts'
 import type { CacheChange, CacheKey } from '../../../wire/index.ts'
 import { copiedKey, identifierIn } from '../copies/packed-copy.ts'
 import type { Codec } from '../engine/packed-table.ts'
 
-/** What changes have in common. */
+/** The fields that many changes have in common and therefore share. */
 export interface ChangeOrigin {
   readonly writer: string
   readonly isDeleted: boolean
-  /** Empty: it is about an entry. */
+  /** The invalidation pattern, or an empty string if the change applies to a single entry. */
   readonly pattern: string
-  /** Of an entry, without the identifier. */
+  /** The key. For a change of a single entry, the identifier is left empty. */
   readonly key: CacheKey
 }
 
-/** Origins that are found again. */
+/** The maximum number of origins cached for reuse. */
 const ORIGINS_MAX = 10_000
 
 export function createChangeCodec(): Codec<CacheChange, ChangeOrigin> {
   let origins = new Map<string, ChangeOrigin>()
-  /** Most changes are like the one before. */
+  /** The most recently used origin. Most changes have the same origin as the previous one. */
   let latest: ChangeOrigin | undefined
 
   function originOf(change: CacheChange): ChangeOrigin {

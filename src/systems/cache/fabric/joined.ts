@@ -1,4 +1,7 @@
-/** The cache's part in the fabric: who else has one, how messages get there, and what they say. */
+/**
+ * Connects the cache to the fabric: which other nodes have a cache, how messages reach them, and
+ * how incoming messages are handled.
+ */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
 import { cachePayloads, normalizeScope } from '../../../wire/index.ts'
@@ -20,10 +23,10 @@ const TOPICS: Readonly<Record<CachePayload['kind'], string>> = {
   cache_entry_request: 'mpreg.cache.sync.entry.request',
   cache_entry_response: 'mpreg.cache.sync.entry.response',
 }
-/** Unsent bytes with which a node counts as busy. */
+/** A node counts as busy when more than this many bytes are waiting to be sent to it. */
 const BUSY_BYTES = 4 * 2 ** 20
 
-/** @param invalidated receives the patterns by which other nodes invalidate entries */
+/** @param invalidated Called with each pattern by which another node invalidates entries. */
 export function joinCaches(
   env: Env,
   settings: Settings,
@@ -84,7 +87,7 @@ export function joinCaches(
   }
 }
 
-/** How other nodes find this one, and what they choose it by. */
+/** Returns the catalog entries by which other nodes find this node's cache and rank it. */
 export function cacheOffers(
   env: Env,
   settings: Settings,
@@ -99,7 +102,7 @@ export function cacheOffers(
       return {
         ...place,
         capacity_mb: settings.cacheCapacityMb,
-        // Round numbers: each change is announced.
+        // The numbers are rounded because every change to them is announced.
         utilization_percent: Math.round(utilization_percent),
         avg_latency_ms: Math.round(avg_latency_ms),
         reliability_score: Math.round(reliability_score * 10) / 10,

@@ -1,6 +1,6 @@
 /**
- * Copies and changes as they travel: operations that others repeat, entries that others asked for,
- * digests of all a node holds.
+ * Converts copies and changes to and from their wire formats: operations that other nodes apply,
+ * entries that other nodes requested, and digests of everything that a node holds.
  */
 import { type Clock, copiedText, emptyClock, maxTimestamp } from '../../../base/index.ts'
 import {
@@ -16,7 +16,7 @@ import { keyText, valueHash } from '../keys.ts'
 const NO_VALUE = new RawJson('null')
 const PLAIN = { ttl_hops: 0, consistency_level: 'eventual' } as const
 
-/** What a copy says to those who get no value. */
+/** Returns the change that a copy represents, for nodes that do not receive its value. */
 export function changeOf({ key, value, writer, writtenAt }: Copy): CacheChange {
   return {
     key,
@@ -28,8 +28,8 @@ export function changeOf({ key, value, writer, writtenAt }: Copy): CacheChange {
 }
 
 /**
- * The copy with its value. This node sends it to everybody itself, so nobody has to pass it on, and
- * it needs no hash.
+ * Builds the operation that carries a copy with its value. This node sends it directly to every
+ * recipient, so no node has to forward it and it needs no hash.
  */
 export function putOperation(copy: Copy, id: string, now: Clock): CacheOperation {
   const { clock, key, metadata, value = NO_VALUE, writer, writtenAt } = copy
@@ -49,7 +49,10 @@ export function putOperation(copy: Copy, id: string, now: Clock): CacheOperation
   }
 }
 
-/** Says that copies are out of date. Nodes of the Python implementation remove theirs. */
+/**
+ * Builds the operation that tells nodes that their copies are out of date. Python nodes respond by
+ * removing theirs.
+ */
 export function changeOperation(change: CacheChange, id: string): CacheOperation {
   const { deleted, invalidation_pattern: pattern, key, source_node, timestamp } = change
   return {
@@ -79,7 +82,7 @@ export function changeOfOperation(operation: CacheOperation): CacheChange {
   }
 }
 
-/** Undefined: the operation lacks what a copy needs. */
+/** Returns the copy that an operation carries, or undefined if the operation has no metadata. */
 export function copyOfOperation(operation: CacheOperation, now: Clock): Copy | undefined {
   const { metadata, source_node: writer, timestamp } = operation
   return metadata === null
@@ -106,7 +109,10 @@ function receivedCopy(
   }
 }
 
-/** Milliseconds are exact enough, and short. */
+/**
+ * Returns a copy's age in seconds, rounded to milliseconds, which is precise enough and keeps
+ * messages short.
+ */
 function sentAge(copy: Copy, now: Clock): number {
   return Math.round(Math.max(0, ageSeconds(copy, now)) * 1000) / 1000
 }
@@ -128,21 +134,22 @@ export function entryOf(copy: Copy, holder: string, now: Clock): CacheEntry {
   }
 }
 
-/** @param holder counts as the writer where none is named */
+/** @param holder The node that sent the entry. It counts as the writer if the entry names none. */
 export function copyOfEntry(entry: CacheEntry, holder: string, now: Clock): Copy {
   return receivedCopy(entry, entry.creation_time, entry.source_node ?? holder, now)
 }
 
 /**
- * Nodes of the Python implementation hash a value as they print it, others leave the hash empty.
+ * Returns whether a value matches its hash. Python nodes hash the value's text as they serialize
+ * it. Other nodes leave the hash empty, which is always accepted.
  */
 export function hasHash({ text }: RawJson, hash: string): boolean {
   return hash === '' || hash === valueHash(text)
 }
 
 /**
- * Of values only. Its hashes are empty: what it costs to make them for all entries would hold up
- * the node.
+ * Builds a digest of the copies that have a value. Its hashes are left empty, because computing
+ * them for all entries would block the node.
  */
 export function digestOf(copies: Iterable<Copy>, holder: string, now: number): CacheDigest {
   const entries: CacheDigest['entries'][string][] = []
@@ -171,7 +178,7 @@ export function digestOf(copies: Iterable<Copy>, holder: string, now: number): C
   }
 }
 
-/** A digest is one frame. */
+/** A digest must fit into one frame. */
 const DIGEST_ENTRIES_MAX = 10_000
 
 function kept({ text }: RawJson): RawJson {

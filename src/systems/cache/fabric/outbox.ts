@@ -1,24 +1,25 @@
 /**
- * Operations on their way to other nodes. Those for one node leave together, a moment after the
- * first. Of one entry only the latest waits, so they arrive in order, and a node that reads slowly
- * costs a bounded amount of memory. What is left out, it finds by comparing changes.
+ * Buffers operations on their way to other nodes. The operations for one node are sent as a batch,
+ * shortly after the first was added. Only the latest operation for each entry is kept, so
+ * operations arrive in order. A slow node uses a bounded amount of memory, and finds any dropped
+ * operations through anti-entropy.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 
 export interface Parcel {
-  /** Characters of the value; 0: it only says that something changed. */
+  /** The length of the value in characters, or 0 if the operation only announces a change. */
   readonly size: number
 }
 
 export interface OutboxDeps<P extends Parcel> {
   readonly env: Pick<Env, 'timers'>
-  /** Sends to a node. */
+  /** Sends a batch of operations to a node. */
   deliver(nodeId: string, parcels: readonly P[]): void
-  /** Whether a node has a lot to read already. */
+  /** Returns whether a node already has a large backlog of unsent data. */
   isBusy(nodeId: string): boolean
-  /** The same without its value. */
+  /** Returns the same operation without its value. */
   withoutValue(parcel: P): P
-  /** An operation, or only its value, was dropped because too much waits. */
+  /** Called when an operation, or only its value, was dropped because the backlog is too large. */
   leftOut(): void
 }
 
@@ -61,7 +62,10 @@ export function createOutbox<P extends Parcel>(deps: OutboxDeps<P>) {
   }
 
   return {
-    /** @param subject what it is about */
+    /**
+     * Queues an operation for a node.
+     * @param subject The key or pattern that the operation applies to.
+     */
     add(nodeId: string, subject: string, parcel: P): void {
       let box = boxes.get(nodeId)
       if (box === undefined) {
@@ -87,7 +91,7 @@ export function createOutbox<P extends Parcel>(deps: OutboxDeps<P>) {
     stop(): void {
       cancel?.()
       cancelRetry?.()
-      // Nothing leaves any more.
+      // A defined `cancel` keeps `add` from scheduling another flush, so nothing more is sent.
       cancel = () => {}
       boxes.clear()
       characters = 0

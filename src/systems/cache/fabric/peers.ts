@@ -1,4 +1,4 @@
-/** The other nodes that have a cache, as the catalog lists them. */
+/** Another node that has a cache, as listed in the catalog. */
 import type { Clock } from '../../../base/index.ts'
 import type { Catalog, Offer } from '../../../fabric/index.ts'
 import type { CacheRoleEntry } from '../../../wire/index.ts'
@@ -7,25 +7,31 @@ import type { CacheProfile } from './selection.ts'
 export interface CachePeer {
   readonly nodeId: string
   readonly clusterId: string
-  /** False: a node of the Python implementation, which gets single operations and whole digests. */
+  /**
+   * Whether the node can list its recent changes. It is false for Python nodes, which receive
+   * operations one at a time and exchange full digests.
+   */
   readonly listsChanges: boolean
-  /** It can say by one hash whether it knows the same changes. */
+  /** Whether the node can check with a single root hash that it knows the same changes. */
   readonly comparesRoots: boolean
-  /** Unix seconds of the start of its process; undefined: it does not say. */
+  /**
+   * When the node's process started, in Unix seconds, or undefined if the node does not announce
+   * it.
+   */
   readonly since: number | undefined
   readonly profile: CacheProfile | undefined
 }
 
-/** The other caches, as the fabric reaches them. */
+/** Access to the caches of other nodes through the fabric. */
 export interface CacheNetwork<Payload> {
-  /** Nodes with a cache that can be reached now. */
+  /** Returns the nodes that have a cache and are currently reachable. */
   peers(): readonly CachePeer[]
   /**
-   * False: it did not leave.
-   * @param id of the message
+   * Sends a message to a node. Returns false if it could not be sent.
+   * @param id The message id.
    */
   send(nodeId: string, id: string, payload: Payload): boolean
-  /** Whether a node has a lot to read already. */
+  /** Returns whether a node already has a large backlog of unsent data. */
   isBusy(nodeId: string): boolean
 }
 
@@ -34,20 +40,23 @@ export interface CachePeersDeps {
   readonly nodeId: string
   readonly clusterId: string
   readonly catalog: Pick<Catalog, 'cacheRoles' | 'cacheProfiles' | 'isVersioned' | 'nodes'>
-  /** Whether entries may go to a cluster, and come from it. */
+  /** Returns whether entries may be exchanged with a cluster, in both directions. */
   sharesWith(clusterId: string): boolean
-  /** Why nothing can be sent to a node now. */
+  /** Returns why nothing can be sent to a node at the moment, or undefined if it is reachable. */
   nodeProblem(nodeId: string): object | undefined
 }
 
-/** Every change goes to all of them, and the catalog would be searched for each. */
+/**
+ * How long the list of peers is cached. Every change is sent to all peers, and would otherwise
+ * require a search of the catalog.
+ */
 const KNOWN_FOR_MS = 100
 const SINCE = 'since:'
 const COMPARES_ROOTS = 'compares-roots'
-/** The node shares nothing with other clusters. */
+/** The tag of a node that shares no entries with other clusters. */
 const OWN_CLUSTER_ONLY = 'own-cluster'
 
-/** Those that can be reached now, in the order of their ids. */
+/** Returns a function that lists the currently reachable peers, sorted by node id. */
 export function createCachePeers(deps: CachePeersDeps): () => readonly CachePeer[] {
   const { catalog, clock, clusterId, nodeId, nodeProblem, sharesWith } = deps
   let known: readonly CachePeer[] = []
@@ -71,7 +80,8 @@ export function createCachePeers(deps: CachePeersDeps): () => readonly CachePeer
     }
     for (const { cluster_id, node_id, tags } of catalog.cacheRoles('sync'))
       add(node_id, cluster_id, tags)
-    // Python nodes announce their role once, and it expires.
+    // Python nodes announce their cache role only once and it then expires, so find them by their
+    // capability.
     for (const { cluster_id, node_id } of catalog.nodes({ capabilities: ['cache'] })) {
       if (!catalog.isVersioned(node_id)) add(node_id, cluster_id, [])
     }
@@ -89,8 +99,8 @@ export function createCachePeers(deps: CachePeersDeps): () => readonly CachePeer
 }
 
 /**
- * By which others find this node.
- * @param since Unix seconds of the start of its process
+ * Returns the catalog entry by which other nodes find this node's cache.
+ * @param since When this process started, in Unix seconds.
  */
 export function cacheRoleOffer(
   since: number,

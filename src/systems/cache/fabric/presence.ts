@@ -1,10 +1,11 @@
 /**
- * Who was away, and for how long.
+ * Tracks which nodes were unreachable, and for how long.
  *
- * Nodes know of deletions for a limited time only. When parts of a fabric meet again after a longer
- * one, the smaller part may hold entries that were deleted meanwhile, and the larger part does not
- * know it any more. So the nodes of the smaller part drop what is old. Both parts come to the same
- * result by themselves: each counts who came back and who stayed.
+ * Nodes remember deletions for a limited time only. When a partition heals after a longer time than
+ * that, the smaller side may hold entries that were deleted in the meantime, and the larger side no
+ * longer remembers those deletions. So the nodes on the smaller side drop their old entries. Both
+ * sides reach the same conclusion independently, by counting the nodes that returned and the nodes
+ * that stayed.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { CachePeer } from './peers.ts'
@@ -13,24 +14,30 @@ export interface PresenceDeps {
   readonly clock: Clock
   readonly nodeId: string
   readonly peers: () => readonly CachePeer[]
-  /** For how long changes are known; longer is too long. It may be 0 while a lot is written. */
+  /**
+   * Returns how long changes are remembered, which is the longest tolerable absence. It may be 0
+   * under a heavy write load.
+   */
   readonly awayMs: () => number
-  /** How long before this process the node last ran, with the copies it has now. 0: it has none. */
+  /**
+   * How long the node was down before this process started, if it kept its copies from the earlier
+   * run. It is 0 if the node kept none.
+   */
   readonly downMs: number
 }
 
 export type Presence = ReturnType<typeof createPresence>
 
-/** Being out of reach for a moment is no absence. */
+/** A node that is unreachable for less than this does not count as absent. */
 const MISSED_MS = 5_000
-/** Until then whoever came back has dropped what is old. */
+/** How long a returned node is distrusted. By then it has dropped its old entries. */
 const DOUBTFUL_MS = 10_000
 const FORGOTTEN_MS = 7 * 24 * 3_600_000
 
 export function createPresence({ clock, downMs, nodeId, peers, ...deps }: PresenceDeps) {
   const startedMs = clock.monotonic()
   const seenMs = new Map<string, number>()
-  /** Since the last judgement. */
+  /** The nodes that have returned since the last decision about which side is the smaller one. */
   const returned = new Set<string>()
   const doubtful = new Map<string, number>()
   const awayMs = (): number => Math.max(MISSED_MS, deps.awayMs())
@@ -40,8 +47,8 @@ export function createPresence({ clock, downMs, nodeId, peers, ...deps }: Presen
   }
 
   /**
-   * Who has not been there for long can not have missed anything, nor know anything that others
-   * missed.
+   * Returns whether a peer has been running for long enough to count. A recently started node
+   * cannot have missed a deletion, and cannot know of one that others missed.
    */
   function isOld({ since }: Pick<CachePeer, 'since'>): boolean {
     return since !== undefined && clock.wall() - since > awayMs() / 1000
@@ -59,9 +66,9 @@ export function createPresence({ clock, downMs, nodeId, peers, ...deps }: Presen
 
   return {
     /**
-     * To be called every few seconds.
-     * @returns peers that could not be reached before, and whether this node is of the part that
-     *   was away
+     * Checks which peers are reachable. Call it every few seconds.
+     * @returns The peers that have become reachable, and whether this node is on the side of a
+     *   partition that must drop its old entries.
      */
     look(): { readonly appeared: readonly CachePeer[]; readonly wasAway: boolean } {
       const nowMs = clock.monotonic()
@@ -80,13 +87,17 @@ export function createPresence({ clock, downMs, nodeId, peers, ...deps }: Presen
       }
       forgetBefore(nowMs - DOUBTFUL_MS, doubtful)
       forgetBefore(nowMs - FORGOTTEN_MS, seenMs)
-      // Others of that part may be about to appear.
+      // Do not decide while nodes are still returning, because more nodes of the same side may be
+      // about to appear.
       const isJudged = isSettled && returned.size > 0
       const wasAway = isJudged && isSmallerPart(present)
       if (isJudged) returned.clear()
       return { appeared, wasAway }
     },
-    /** It came back just now, and may hold what was deleted. */
+    /**
+     * Returns whether a node has only just returned from a long absence and may still hold deleted
+     * entries.
+     */
     isDoubtful: (id: string): boolean => doubtful.has(id) || absentMs(id) > awayMs(),
   }
 }

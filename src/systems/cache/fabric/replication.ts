@@ -1,10 +1,10 @@
 /**
- * The copies of other nodes: changes go out and come in, missing entries are asked for, and missed
- * changes are found by comparing.
+ * Replicates the cache between nodes. It sends and receives changes, requests missing entries, and
+ * finds missed changes through anti-entropy.
  *
- * A value goes to a few nodes. All others get the change without it: they drop what they have, and
- * ask for the entry when they need it. A change names the time of writing and the writer, so the
- * same ones win everywhere, in whatever order they arrive.
+ * A value is sent to a few nodes. All others receive the change without the value: they drop their
+ * copy and request the entry when they need it. A change carries its write time and its writer, so
+ * the same change wins on every node, whatever order the changes arrive in.
  */
 import { type Env, isThenable, type LogScope, RecentSet } from '../../../base/index.ts'
 import { logOncePer, type OncePer } from '../../../telemetry/index.ts'
@@ -54,19 +54,19 @@ export interface ReplicationDeps {
   readonly nodeId: string
   readonly clusterId: string
   readonly copies: Copies
-  /** Where this node is. */
+  /** The geographic location of this node. */
   readonly coordinates: CacheProfile['coordinates']
   readonly network: CacheNetwork<CachePayload>
-  /** Another node invalidated entries by a pattern. */
+  /** Called when another node has invalidated entries by a pattern. */
   invalidated?(pattern: string): void
 }
 
 export type ReplicationSnapshot = ReturnType<Replication['snapshot']>
 
-/** An operation that several nodes may get: it is built once, when it leaves. */
+/** An operation that may go to several nodes. It is built once, when it is first sent. */
 interface Outgoing extends Parcel {
   readonly change: CacheChange
-  /** Undefined: only that it changed. */
+  /** The copy to send, or undefined if only the change is announced. */
   readonly copy: Copy | undefined
   built?: CacheOperation
 }
@@ -89,7 +89,9 @@ export class Replication implements OtherCopies {
   readonly #oncePer: OncePer
   readonly #changes: Changes
   readonly #applied: RecentSet
-  /** Entries that no node had: until when, monotonic. */
+  /**
+   * The entries that no node had, with the monotonic time until which they are not requested again.
+   */
   readonly #absent = new Map<string, number>()
   readonly #counts = {
     sent: 0,
@@ -171,7 +173,7 @@ export class Replication implements OtherCopies {
     const change = changeOf(copy)
     const text = keyText(copy.key)
     if (this.#absent.size > 0) this.#absent.delete(text)
-    // False: it was changed elsewhere while it was stored here.
+    // The change is rejected if another node changed the entry while this copy was being stored.
     if (!this.#changes.note(change)) return
     if (this.#deps.network.peers().length === 0) return
     const all = this.#reached(options)
@@ -214,16 +216,16 @@ export class Replication implements OtherCopies {
   }
 
   /**
-   * When an entry last changed or was invalidated, as far as this node heard: what was read before
-   * is out of date. Unix seconds; 0: never
+   * Returns when an entry last changed or was invalidated, as far as this node knows. A value read
+   * before that time is out of date. The time is in Unix seconds, or 0 if no change is known.
    */
   outdatedAt(key: CacheKey): number {
     return this.#changes.outdatedAt(key)
   }
 
   /**
-   * Whether an entry changed or was invalidated after a copy of it was written, as far as this node
-   * heard.
+   * Returns whether an entry changed or was invalidated after the given copy was written, as far as
+   * this node knows.
    */
   isOutdated(copy: Pick<Copy, 'key' | 'writer' | 'writtenAt'>): boolean {
     return this.#outdating(copy) !== undefined
@@ -247,7 +249,7 @@ export class Replication implements OtherCopies {
         from: peer.nodeId,
       }
     }
-    // Unless it was written meanwhile.
+    // Remember that no node has the entry, unless it was written during the lookup.
     if (
       found === undefined &&
       asked.length > 0 &&
@@ -260,7 +262,7 @@ export class Replication implements OtherCopies {
     return undefined
   }
 
-  /** Nodes that have a copy. */
+  /** Returns the other nodes that have a copy of an entry, with their copies. */
   async holders(
     key: CacheKey,
   ): Promise<readonly { readonly nodeId: string; readonly copy: Copy }[]> {
@@ -274,7 +276,7 @@ export class Replication implements OtherCopies {
       .sort((a, b) => compareCodePoints(a.nodeId, b.nodeId))
   }
 
-  /** @param from the node that sent it, neighbour or not */
+  /** @param from The node that originally sent the message, which need not be a neighbour. */
   receive(from: string, payload: CachePayload): void {
     switch (payload.kind) {
       case 'cache_operation':
@@ -302,27 +304,26 @@ export class Replication implements OtherCopies {
   }
 
   /**
-   * The latest change of an entry by itself that this node heard of.
-   * @param text of its key
+   * Returns the latest change of an entry that this node knows of, ignoring invalidations by
+   * pattern.
+   * @param text The text of the entry's key.
    */
   latestChange(text: string): CacheChange | undefined {
     return this.#changes.latest(text)
   }
 
-  /**
-   * Takes note of a change that another node told of: what is held of the entry may be out of date.
-   */
+  /** Applies a change that another node reported, which may make the local copy out of date. */
   learn(change: CacheChange): void {
     this.#applyChange(change)
   }
 
-  /** A link was made or lost. */
+  /** Called when a link goes up or down. */
   linked(nodeId: string, isUp: boolean): void {
     return this.#lookup.linked(nodeId, isUp)
   }
 
   start(): void {
-    // What an earlier process left.
+    // Record the copies restored from an earlier run of this node.
     for (const copy of this.#deps.copies.all()) this.#changes.note(changeOf(copy))
     this.#comparing.start()
   }
@@ -338,25 +339,25 @@ export class Replication implements OtherCopies {
     return {
       operations: { sent, received, applied, rejected },
       /**
-       * Operations that were here before (`duplicate`), or older than what this node knows
-       * (`outdated`). Those that are `unsent` did not reach their node, which has to find them by
-       * comparing.
+       * `duplicate` counts operations that had been received before, and `outdated` those older
+       * than what this node knows. `unsent` counts operations that did not reach their node, which
+       * must find them through anti-entropy.
        */
       ...others,
       waiting: this.#outbox.waiting,
       changes_known: this.#changes.size,
       comparisons: { ...this.#comparing.counts },
       questions: { ...this.#questions },
-      /** How often this node dropped old copies because it had been away. */
+      /** How often this node dropped its old copies after being unreachable for too long. */
       returns: this.#returns,
       peers: this.#deps.network.peers().length,
     }
   }
 
-  // --- out ---
+  // --- Outgoing operations ---
   #deliver(target: string, parcels: readonly Outgoing[]): void {
-    // Nodes of the Python implementation take one at a time, and no null, which is the trace of a
-    // load that found nothing.
+    // Python nodes accept only one operation per message. They also accept no null value, which
+    // records that a load found nothing.
     const takesMany =
       this.#deps.network.peers().find((peer) => peer.nodeId === target)?.listsChanges === true
     for (let at = 0; at < parcels.length; ) {
@@ -397,7 +398,7 @@ export class Replication implements OtherCopies {
     return outgoing.built
   }
 
-  /** @param copy goes too, if it has a value */
+  /** @param copy A copy to send along with the change, if it has a value. */
   #sendChange(target: string, change: CacheChange, copy?: Copy): void {
     this.#outbox.add(target, subjectOf(change), outgoing(change, copy))
   }
@@ -408,7 +409,7 @@ export class Replication implements OtherCopies {
     return this.#deps.network.peers().filter(isAsked)
   }
 
-  // --- in ---
+  // --- Incoming operations ---
   #refuse(from: string, why: string): void {
     this.#counts.rejected++
     this.#oncePer.log(`${from} ${why}`, (more) =>
@@ -417,8 +418,8 @@ export class Replication implements OtherCopies {
   }
 
   /**
-   * What is held of an entry is out of date.
-   * @param isHeld as far as known; on disk it may be as well
+   * Replaces the local copy of a changed entry with a tombstone.
+   * @param isHeld Whether the entry is in memory. Even if it is not, it may be on disk.
    */
   #outdate(change: CacheChange, isHeld: boolean): void {
     if (!change.deleted && !isHeld && this.#deps.copies.statistics().storedEntries === 0) return
@@ -434,13 +435,13 @@ export class Replication implements OtherCopies {
     settle(this.#deps.copies.keep(trace, ALL_LEVELS, writer), () => {})
   }
 
-  /** A change after which a copy is out of date. */
+  /** Returns a change that makes a copy out of date, if there is one. */
   #outdating(copy: DatedKey & Pick<Copy, 'writer'>): CacheChange | undefined {
     const { key, writer } = copy
     return this.#changes.outdating({ key, writer, writtenAt: countedAt(copy, this.#clock) })
   }
 
-  /** True: it was news. */
+  /** Applies a change from another node. Returns true if the change was new to this node. */
   #applyChange(change: CacheChange): boolean {
     if (!this.#changes.note(change)) return false
     const { invalidation_pattern: pattern, source_node, timestamp } = change
@@ -500,7 +501,7 @@ export class Replication implements OtherCopies {
     const later = this.#outdating(copy)
     if (later !== undefined) {
       this.#counts.outdated++
-      // Who still sends it may not know.
+      // The sender of an outdated value may not know about the later change, so tell it.
       this.#sendChange(from, later)
       return done()
     }
@@ -517,8 +518,9 @@ export class Replication implements OtherCopies {
   }
 
   /**
-   * Only nodes of the Python implementation leave that to others: some get the operation itself,
-   * all the rest that something changed.
+   * Forwards an operation. Only Python nodes rely on others to forward their operations. A few
+   * nodes receive the operation itself, and the nodes of this implementation receive only the
+   * change.
    */
   #passOn(from: string, operation: CacheOperation): void {
     const others = this.#deps.network
@@ -558,7 +560,7 @@ export class Replication implements OtherCopies {
     }
   }
 
-  // --- questions for entries ---
+  // --- Requests for entries ---
   async #answerEntry(
     from: string,
     { key, reply_to, request_id }: CacheEntryRequest,
@@ -585,7 +587,10 @@ export class Replication implements OtherCopies {
     })
   }
 
-  /** Who wrote it last, then the best by its policy. */
+  /**
+   * Ranks peers by how likely they are to have an entry: its last writer first, then the others in
+   * the order of the default replication policy.
+   */
   #likeliest(key: CacheKey, among: readonly CachePeer[]): readonly CachePeer[] {
     const writer = this.#changes.latest(keyText(key))?.source_node
     const sound = among.filter((peer) => !this.#comparing.isDoubtful(peer.nodeId))
@@ -603,12 +608,15 @@ function outgoing(change: CacheChange, copy?: Copy): Outgoing {
   return { change, copy, size: copy?.value?.text.length ?? 0 }
 }
 
-/** The same without its value. */
+/** Returns the same operation without its value. */
 function bare({ change }: Outgoing): Outgoing {
   return outgoing(change)
 }
 
-/** At once where nothing is stored on disk. */
+/**
+ * Calls `then` with the result. This happens synchronously if the result is not a promise, as on a
+ * node that stores nothing on disk.
+ */
 function settle<T>(result: T | Promise<T>, then: (value: T) => void): void {
   if (isThenable(result)) (result as Promise<T>).then(then, () => {})
   else then(result as T)

@@ -1,6 +1,7 @@
 /**
- * Which nodes get a copy of an entry, and which are asked for one first: those that are near,
- * quick, reliable and have room, by its policy.
+ * Selects the nodes that receive a copy of an entry, and those that are asked for it first. Nodes
+ * are ranked by distance, latency, reliability and free space, weighted according to the entry's
+ * replication policy.
  */
 import {
   type CacheMetadata,
@@ -17,7 +18,7 @@ export type CacheProfile = Pick<
 
 export interface Candidate {
   readonly nodeId: string
-  /** Undefined: nothing is known about it. */
+  /** The node's profile, or undefined if none is known. */
   readonly profile: CacheProfile | undefined
 }
 
@@ -46,8 +47,8 @@ const UNKNOWN: CacheProfile = {
 }
 
 /**
- * The best `max`, in order.
- * @param place of this node
+ * Returns the best `max` candidates, best first.
+ * @param place The coordinates of this node.
  */
 export function selectNodes<C extends Candidate>(
   candidates: readonly C[],
@@ -99,7 +100,7 @@ function nearness(a: Coordinates, b: Coordinates): number {
 
 const EARTH_RADIUS_KM = 6371
 
-/** Along the surface (haversine). */
+/** Returns the great-circle distance, using the haversine formula. */
 function kilometersBetween(a: Coordinates, b: Coordinates): number {
   const radians = (degrees: number) => (degrees * Math.PI) / 180
   const h =

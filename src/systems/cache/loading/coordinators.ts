@@ -1,4 +1,4 @@
-/** The nodes that coordinate loads: which one a key has, and how it is asked from another node. */
+/** Selects the node that coordinates the loading of a key, and sends requests to it. */
 import type { Env } from '../../../base/index.ts'
 import { type Call, forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
 import { CACHE_KEY_VERSION_DEFAULT, type CacheKey, RawJson } from '../../../wire/index.ts'
@@ -22,32 +22,37 @@ export interface CoordinatorsDeps {
   readonly clusterId: string
   readonly nodeId: () => string
   readonly leases: Leases
-  /** Undefined before the start. */
+  /** Returns the fabric, or undefined before the node has started. */
   readonly fabric: () => Pick<FabricHost, 'callNode' | 'catalog' | 'nodeProblem'> | undefined
 }
 
 const LEASE_FUNCTION = 'cache_lease'
-/** Until release 0.2, a question did not say when the entry changed. */
+/**
+ * The function version used up to release 0.2, whose requests do not say when the entry last
+ * changed.
+ */
 const LEASE_VERSION_FIRST = '1.0.0'
 const LEASE_VERSION = '1.1.0'
 const LEASE_END_FUNCTION = 'cache_lease_end'
 
-/** A node that did not answer is left alone for so long: then it is known whether it is gone. */
+/**
+ * How long a node that did not respond is avoided. By then it is known whether the node is down.
+ */
 const AVOIDED_MS = 5_000
-/** For the way there and back. */
+/** The time allowed for a network round trip. */
 const WAY_MS = 5_000
 
 export function createCoordinators(deps: CoordinatorsDeps) {
   const { clusterId, env, fabric, leases, nodeId } = deps
   const { clock } = env
-  /** Nodes that did not answer, and until when they are avoided. */
+  /** The nodes that did not respond, with the time until which each is avoided. */
   const avoided = new Map<string, number>()
   const caller = ownCaller(clusterId)
 
   const isAvoided = (id: string): boolean =>
     clock.monotonic() < (avoided.get(id) ?? Number.NEGATIVE_INFINITY)
 
-  /** Undefined: no answer. */
+  /** Calls a function on another node. Returns undefined if there is no usable reply. */
   async function call(
     target: string,
     fun: string,
@@ -64,10 +69,10 @@ export function createCoordinators(deps: CoordinatorsDeps) {
     try {
       answer = await joined.callNode(entry, { args: given }, ownCall(env, caller, fun, timeoutMs))
     } catch {
-      // It is gone, or too slow.
+      // The node is down or too slow.
     }
     const text = answer instanceof RawJson ? answer.parse() : answer
-    // Anything but text is the failure of a node on the way.
+    // A reply that is not a string means that a node along the route failed.
     if (typeof text === 'string') return text
     for (const id of avoided.keys()) if (!isAvoided(id)) avoided.delete(id)
     avoided.set(target, clock.monotonic() + AVOIDED_MS)
@@ -75,14 +80,17 @@ export function createCoordinators(deps: CoordinatorsDeps) {
   }
 
   return {
-    /** The node that coordinates a key; undefined: those that could have all been tried. */
+    /** Returns the node that coordinates a key, or undefined if all candidates have been tried. */
     of(text: string, tried: ReadonlySet<string>): string | undefined {
       const nodes = nodesWith(LEASE_FUNCTION, nodeId(), clusterId, fabric())
       for (const id of avoided.keys()) if (isAvoided(id)) nodes.delete(id)
       return rendezvous(text, nodes.difference(tried))
     },
 
-    /** Undefined: the node can not be asked. */
+    /**
+     * Asks a coordinator for a lease or a value. Returns undefined if the node cannot be reached or
+     * does not reply.
+     */
     async ask(target: string, question: LeaseQuestion): Promise<LeaseAnswer | undefined> {
       if (target === nodeId()) return leases.ask(question).catch(() => undefined)
       const { asker, changedAt, freshness, key } = question
@@ -110,13 +118,13 @@ export function createCoordinators(deps: CoordinatorsDeps) {
 export interface LeaseFunctionsDeps {
   readonly env: Pick<Env, 'clock'>
   readonly leases: Leases
-  /** Whether a connection is that of another node. */
+  /** Returns whether a connection belongs to another node. */
   isNode(connectionId: string): boolean
-  /** Keeps a copy that another node loaded. */
+  /** Stores a copy that another node loaded. */
   keep(outcome: Outcome, from: string): Promise<void>
 }
 
-/** How other nodes reach the leases of this one. */
+/** Returns the RPC functions through which other nodes use this node's leases. */
 export function leaseFunctions({
   env: { clock },
   isNode,

@@ -1,9 +1,10 @@
 /**
- * Loads what the cache does not have: once, however many callers on however many nodes wait for it.
+ * Loads values that are missing from the cache. Each value is loaded once, however many callers on
+ * however many nodes are waiting for it.
  *
- * The callers of one node wait for one load. The node asks the one that coordinates the key, and
- * gets either what another node has loaded or the lease to load it itself (leases.ts). If the
- * coordinator is gone, it asks the next one. Each caller has a deadline of its own.
+ * All callers on one node share one load. The node asks the key's coordinator, and receives either
+ * a value that another node has loaded or the lease to load it itself (see leases.ts). If the
+ * coordinator is down, the node asks the next one. Each caller has its own deadline.
  */
 import {
   DeadlineQueue,
@@ -35,20 +36,25 @@ import { LEASE_MS, type LeaseQuestion, Leases } from './leases.ts'
 import type { Outcome } from './outcome.ts'
 
 export interface FetchOptions {
-  /** How long a value is fresh. Default: for ever. */
+  /** How long a loaded value stays fresh. By default it never expires. */
   readonly ttlSeconds?: number | undefined
-  /** How long after that the old value is still returned, while a new one is loaded. Default: 0. */
+  /**
+   * How long after `ttlSeconds` the stale value is still returned while a new one is being loaded.
+   * Defaults to 0.
+   */
   readonly staleSeconds?: number | undefined
   /**
-   * How long it is remembered that there is no value: `load` returned undefined. Default: 10, at
-   * most `ttlSeconds`.
+   * How long the cache remembers that there is no value, after `load` has returned undefined.
+   * Defaults to 10, or to `ttlSeconds` if that is shorter.
    */
   readonly missSeconds?: number | undefined
-  /** Longest wait for the value, ms. Default: 30000. */
+  /** How long to wait for the value, in milliseconds. Defaults to 30000. */
   readonly timeoutMs?: number | undefined
-  /** Entries the value is computed from: it is removed with them. */
+  /**
+   * The entries that the value is computed from. The value is removed when any of them is removed.
+   */
   readonly dependsOn?: readonly CacheKeyInit[] | undefined
-  /** Nodes that get a copy. Default: 2. */
+  /** The number of other nodes that receive a copy. Defaults to 2. */
   readonly replicas?: number | undefined
 }
 
@@ -64,41 +70,46 @@ const OPTIONS: OptionRules<FetchOptions> = {
 
 const MISS_SECONDS = 10
 const TIMEOUT_MS = 30_000
-/** As long as a timer can be. */
+/** The longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 const LOADS_MAX = 100_000
 /**
- * A change at another node may be heard of so much later. It wins over a value that was read before
- * it.
+ * How long news of a change on another node may take to arrive. A loaded value is backdated by up
+ * to this much, so that such a change wins over a value that was read before it.
  */
 const UNHEARD_SECONDS = 0.25
-/** After so many nodes that do not answer, a node loads without a lease. */
+/**
+ * After this many coordinators have failed to respond, the node loads the value without a lease.
+ */
 const COORDINATORS_MAX = 5
 const FAILURE_LOG_MS = 60_000
 
 /**
- * This node's copies, however long ago they came: their time to live says how long they may be
- * used.
+ * Options that use only this node's copies, however long ago they arrived. Their time to live
+ * decides how long they may be used.
  */
 const HERE: CacheOptions = {
   ...ORDINARY,
   consistency_level: 'weak',
   max_staleness_seconds: Number.MAX_SAFE_INTEGER,
 }
-/** Before a load, other nodes are asked for a moment: who has a value answers at once. */
+/**
+ * Options for asking other nodes before a load. The timeout is short, because a node that has the
+ * value replies at once.
+ */
 const ANYWHERE: CacheOptions = { ...HERE, consistency_level: 'eventual', timeout_ms: 1_000 }
 
 export interface FetchSnapshot {
-  /** Loads of this node, by outcome. */
+  /** The number of loads run on this node, by outcome. */
   readonly loads: Readonly<Record<'found' | 'none' | 'failed', number>>
-  /** Values that another node had loaded, or was loading. */
+  /** The number of values received from another node that had loaded them or was loading them. */
   readonly loaded_elsewhere: number
-  /** Old values returned while they were renewed. */
+  /** The number of stale values returned while a new one was being loaded. */
   readonly served_old: number
   readonly timed_out: number
-  /** Entries that this node waits for. */
+  /** The number of entries that this node is waiting for. */
   readonly loading: number
-  /** Keys that this node coordinates now. */
+  /** The number of keys whose loads this node is currently coordinating. */
   readonly leases: number
 }
 
@@ -108,21 +119,23 @@ export interface FetchingDeps {
   readonly nodeId: () => string
   readonly copies: Pick<Copies, 'keep' | 'peek' | 'stamp'>
   readonly levels: Pick<Levels, 'find' | 'read' | 'write'>
-  /** Undefined: the node has not joined a fabric yet. */
+  /**
+   * Returns access to other nodes' copies, or undefined if the node has not joined a fabric yet.
+   */
   readonly others: () => Pick<Replication, 'changedAt' | 'isOutdated' | 'outdatedAt'> | undefined
 }
 
-/** Callers of this node that wait for one entry. */
+/** A load in progress, shared by all callers on this node that are waiting for the same entry. */
 interface Flight {
   readonly key: CacheKey
   readonly untilMs: number
   readonly outcome: Promise<Outcome>
   readonly land: (outcome: Outcome) => void
-  /** When the entry had last changed before the load began, Unix seconds. */
+  /** When the entry last changed before the load began, in Unix seconds. */
   changedAt: number
   /**
-   * The entry was changed or invalidated after the load began: whoever comes later gets another
-   * load.
+   * Whether the entry was changed or invalidated after the load began. If so, later callers start a
+   * new load.
    */
   isOutdated: boolean
 }
@@ -134,7 +147,7 @@ interface Order {
 }
 
 export class Fetching {
-  /** For other nodes. */
+  /** The RPC functions that other nodes call. */
   readonly functions: readonly SystemFunction[]
   readonly #deps: FetchingDeps
   readonly #clock: Env['clock']
@@ -181,8 +194,9 @@ export class Fetching {
   }
 
   /**
-   * Undefined: there is no such thing.
-   * @throws CacheInputError, CacheTimeoutError, CacheBusyError, and what `load` throws
+   * Returns the value of a key, loading it if necessary. Resolves to undefined if the load found no
+   * value. Rejects with `CacheInputError`, `CacheTimeoutError`, `CacheBusyError`, or any error that
+   * `load` throws.
    */
   async fetch(
     key: CacheKey,
@@ -205,13 +219,14 @@ export class Fetching {
   }
 
   /**
-   * Entries were invalidated: what is being loaded for them may be out of date, and is not kept.
+   * Called when entries are invalidated. Values that are being loaded for them may be out of date,
+   * so they will not be stored.
    */
   invalidated(matches: (key: CacheKey) => boolean): void {
     for (const flight of this.#flights.values()) if (matches(flight.key)) flight.isOutdated = true
   }
 
-  /** Whether callers of this node wait for an entry. */
+  /** Returns whether callers on this node are waiting for an entry. */
   isLoading(text: string): boolean {
     return this.#flights.has(text)
   }
@@ -224,7 +239,7 @@ export class Fetching {
     return this.#leases.lost(nodeId)
   }
 
-  /** Coordinates nothing any more. */
+  /** Stops coordinating loads. */
   drain(): void {
     return this.#leases.close()
   }
@@ -254,12 +269,15 @@ export class Fetching {
 
   async #keep(outcome: Outcome, from: string): Promise<void> {
     if (!('copy' in outcome && outcome.isKept)) return
-    // Who loaded it may not have heard yet that the entry was invalidated.
+    // The node that loaded the value may not know yet that the entry was invalidated.
     if (this.#deps.others()?.isOutdated(outcome.copy) === true) return
     await this.#deps.copies.keep(outcome.copy, ALL_LEVELS, from)
   }
 
-  /** When an entry last changed by itself, as far as this node heard. Unix seconds */
+  /**
+   * Returns when an entry last changed as far as this node knows, in Unix seconds. Past
+   * invalidations by pattern are not included.
+   */
   #changedAt(key: CacheKey, text: string): number {
     return Math.max(
       this.#deps.copies.stamp(text)?.writtenAt ?? 0,
@@ -273,8 +291,8 @@ export class Fetching {
   }
 
   /**
-   * What a load follows that begins now.
-   * @param before a load that is still under way
+   * Returns the time of the latest change that a load starting now must reflect.
+   * @param before An earlier load of the entry that is still in progress.
    */
   #latestChange(key: CacheKey, text: string, before: Flight | undefined): number {
     const at = Math.max(this.#changedAt(key, text), this.#deps.others()?.outdatedAt(key) ?? 0)
@@ -282,8 +300,8 @@ export class Fetching {
   }
 
   /**
-   * The load of an entry that is under way here, or a new one.
-   * @throws CacheBusyError
+   * Returns this node's current load of an entry, or starts a new one.
+   * @throws {CacheBusyError} If too many loads are in progress.
    */
   #flightFor(key: CacheKey, text: string, order: Order): Flight {
     const nowMs = this.#clock.monotonic()
@@ -316,7 +334,7 @@ export class Fetching {
     return flight
   }
 
-  /** From the node that coordinates the key, or by loading it. */
+  /** Gets the value from the key's coordinator, or by loading it on this node. */
   async #obtain(flight: Flight, text: string, order: Order): Promise<Outcome> {
     const { key } = flight
     const question: LeaseQuestion = {
@@ -353,7 +371,8 @@ export class Fetching {
       value = new RawJson(encodeJson(await load()))
     } catch (error) {
       this.#loads.failed++
-      // A caller that gets the old value does not hear of it.
+      // Log the failure if there was a previous copy, because callers that receive the stale value
+      // never see the error.
       if (this.#log.debugOn || before !== undefined)
         this.#oncePerKey.log(text, (more) =>
           this.#log.warn(`loading ${text} failed: ${errorLine(error)}${more}`),
@@ -367,11 +386,11 @@ export class Fetching {
       )
     const seen = this.#deps.copies.peek(text)
     if (seen !== undefined && (before === undefined || isNewer(seen, before, this.#clock))) {
-      // What was written or deleted while it was loaded is newer than what was read for it.
+      // A change made during the load is newer than the data that the load read.
       if (stateOf(seen, order.freshness, this.#clock) === 'fresh')
         return { copy: seen, isKept: true }
     }
-    // The same for what other nodes did, of which there may be no copy here.
+    // Also check for changes on other nodes, which may have left no copy here.
     this.#isOutdated(flight, text)
     return this.#store(flight, text, value, this.#clock.monotonic() - startedMs, order)
   }
@@ -406,7 +425,7 @@ export class Fetching {
     }
     if (flight.isOutdated || metadata.ttl_seconds === 0) return { copy, isKept: false }
     try {
-      // Other nodes learn that there is none when they ask.
+      // The absence of a value is not replicated. Other nodes learn of it when they ask.
       await this.#deps.levels.write(
         key,
         value,
@@ -424,7 +443,10 @@ export class Fetching {
     return written?.value === undefined ? { copy, isKept: false } : { copy: written, isKept: true }
   }
 
-  /** @throws CacheTimeoutError when the caller's time is over, whatever the load does */
+  /**
+   * Waits for a load. Rejects with `CacheTimeoutError` when the caller's timeout elapses, whether
+   * or not the load continues.
+   */
   #landing({ outcome }: Flight, text: string, timeoutMs: number): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const expire = (): void => {
@@ -447,7 +469,10 @@ export class Fetching {
   }
 }
 
-/** @throws CacheInputError */
+/**
+ * Validates the options of a fetch and applies their defaults.
+ * @throws {CacheInputError} If an option is invalid.
+ */
 function freshnessOf(options: FetchOptions): Freshness {
   const problem = optionProblem('fetch', options, OPTIONS)
   if (problem !== undefined) throw new CacheInputError(problem)

@@ -1,20 +1,23 @@
-/** How long what was loaded may be used, and how long "there is none" is believed. */
+/** How long a loaded value may be used, and how long the absence of a value is remembered. */
 import type { Clock } from '../../../base/index.ts'
 import type { RawJson } from '../../../wire/index.ts'
 import { ageSeconds, type Copy } from '../copies/copy.ts'
 
 export interface Freshness {
-  /** Null: for ever. */
+  /** How long a value is fresh, or null if it never expires. */
   readonly ttlSeconds: number | null
-  /** After that, while it is renewed. */
+  /** How long after `ttlSeconds` a stale value may still be used while it is being reloaded. */
   readonly staleSeconds: number
   readonly missSeconds: number
 }
 
-/** `old`: to be used while it is renewed; `useless`: too old for that. */
+/**
+ * The state of a copy. An `old` copy is stale but may be used while it is being reloaded. A
+ * `useless` copy cannot be used at all.
+ */
 export type CopyState = 'fresh' | 'old' | 'useless'
 
-/** The text of a value that stands for "there is none". */
+/** The value text that records that a load found nothing. */
 export const NONE_TEXT = 'null'
 
 export function stateOf(
@@ -29,7 +32,7 @@ export function stateOf(
   return age < ttlSeconds + staleSeconds ? 'old' : 'useless'
 }
 
-/** Undefined: there is none. */
+/** Returns a copy's value, or undefined if the entry was deleted or its load found nothing. */
 export function loadedValue({ value }: Copy): RawJson | undefined {
   return value?.text === NONE_TEXT ? undefined : value
 }

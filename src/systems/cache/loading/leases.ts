@@ -1,12 +1,13 @@
 /**
- * Who loads an entry that is missing: one asker at a time has the lease of its key, and the others
- * wait for what that one finds.
+ * Leases decide which node loads a missing entry. One requester at a time holds the lease for a
+ * key, and the others wait for its result.
  *
- * The node that coordinates the key runs this. A lease ends with the outcome of the load, with the
- * node that has it, or with its time. Then whoever has waited longest gets the next one.
+ * This code runs on the key's coordinator. A lease ends when the load finishes, when its holder is
+ * lost, or when it expires. In the last two cases, the requester that has waited longest gets the
+ * next lease.
  *
- * When the entry changes during a load, those who ask after that do not get its outcome. The next
- * load begins at once, and serves all who wait.
+ * If the entry changes during a load, later requesters do not get that load's result. A new load
+ * starts at once and serves all waiting requesters.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { CacheKey } from '../../../wire/index.ts'
@@ -17,30 +18,36 @@ import type { LeaseAnswer, Outcome } from './outcome.ts'
 
 export interface LeaseQuestion {
   readonly key: CacheKey
-  /** The node that asks. */
+  /** The id of the requesting node. */
   readonly asker: string
   readonly freshness: Freshness
   /**
-   * When the entry last changed, as far as the asker knows: a load that began before does not
-   * serve. Unix seconds
+   * When the entry last changed as far as the requester knows, in Unix seconds. A load that began
+   * earlier cannot satisfy this request.
    */
   readonly changedAt: number
 }
 
 export interface LeasesDeps {
   readonly env: Pick<Env, 'clock' | 'random' | 'timers'>
-  /** What is fresh enough, here or on other nodes. It may have come while nobody loaded. */
+  /**
+   * Looks for a sufficiently fresh copy on this node or on others. One may have arrived while no
+   * load was running.
+   */
   find(question: LeaseQuestion): Promise<Copy | undefined>
-  /** Whether a node that has a lease is known to be gone. */
+  /** Returns whether a node that holds a lease is known to be down. */
   isGone(nodeId: string): boolean
 }
 
-/** A load may take so long before another one begins. */
+/** How long a load may take before another one is started. */
 export const LEASE_MS = 60_000
-/** Requests on the way may not live for ever. */
+/**
+ * The longest wait before a request is answered, because a request between nodes must not stay open
+ * for ever.
+ */
 export const ANSWER_MS = 15_000
 const LOOK_MS = 1_000
-/** Beyond that, askers load without a lease. */
+/** Beyond this number of leases, requesters load without one. */
 const LEASES_MAX = 100_000
 
 interface Waiter {
@@ -50,14 +57,14 @@ interface Waiter {
 }
 
 interface Lease {
-  /** Begins with {@link changedAt}. */
+  /** The lease id, which begins with {@link changedAt}. */
   id: string
-  /** The latest change of the entry that is known, before the load began. Unix seconds */
+  /** The time of the entry's latest known change before the load began, in Unix seconds. */
   changedAt: number
-  /** Undefined while it is being passed on. */
+  /** The node that holds the lease, or undefined while it is being handed over. */
   holder: string | undefined
   untilMs: number
-  /** The one that has waited longest comes first. */
+  /** The waiting requests, oldest first. */
   readonly waiting: Set<Waiter>
 }
 
@@ -74,8 +81,8 @@ export class Leases {
   }
 
   /**
-   * Answers when there is something to say, at the latest after {@link ANSWER_MS}.
-   * @throws Error when this node stops
+   * Requests a lease or a value. Resolves as soon as either is available, or after
+   * {@link ANSWER_MS} with an instruction to ask again. Rejects if this node is stopping.
    */
   ask(question: LeaseQuestion, signal?: AbortSignal): Promise<LeaseAnswer> {
     if (this.#isClosed)
@@ -107,8 +114,8 @@ export class Leases {
   }
 
   /**
-   * A load has ended. A value counts whoever it comes from, unless the entry has changed since, and
-   * an error only from the one that has the lease.
+   * Reports the end of a load. A value is accepted from any node, unless the entry has changed
+   * since that load began. An error is accepted only from the current lease holder.
    */
   end(text: string, id: string, outcome: Outcome): void {
     const lease = this.#leases.get(text)
@@ -117,7 +124,9 @@ export class Leases {
     if (counts) this.#finish(text, lease, outcome)
   }
 
-  /** The link to a node broke: its leases end. */
+  /**
+   * Called when the link to a node is lost. The node's leases are handed over to other requesters.
+   */
   lost(nodeId: string): void {
     for (const [text, lease] of this.#leases)
       if (lease.holder === nodeId) void this.#passOn(text, lease)
@@ -178,7 +187,7 @@ export class Leases {
   }
 }
 
-/** The latest change that was known when the load of a lease began. */
+/** Extracts from a lease id the time of the latest change that was known when its load began. */
 function changeBefore(id: string): number {
   return Number.parseFloat(id) || 0
 }

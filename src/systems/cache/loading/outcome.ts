@@ -1,4 +1,4 @@
-/** What became of a load, in this process and as nodes send it to each other. */
+/** The result of a load, both as used in this process and as sent between nodes. */
 import { type Clock, describeThrown } from '../../../base/index.ts'
 import {
   cacheOperation,
@@ -15,24 +15,24 @@ export type Outcome =
   | {
       readonly copy: Copy
       /**
-       * False: it is for those who wait only, because the entry was changed or removed while it was
-       * loaded, or has no room.
+       * Whether the copy is stored in the cache. If false, it is only for the waiting callers,
+       * because the entry was changed or removed during the load, or the value does not fit.
        */
       readonly isKept: boolean
     }
   | { readonly error: unknown }
 
-/** What the node that coordinates a key answers to one that needs a value. */
+/** The reply of a key's coordinator to a node that needs the value. */
 export type LeaseAnswer =
-  /** Load it, and report the outcome under this name. */
+  /** The requester should load the value and report the outcome with this lease id. */
   | { readonly lease: string }
   | { readonly outcome: Outcome }
-  /** Nothing yet: ask again. */
+  /** There is no result yet, so the requester should ask again. */
   | { readonly again: true }
 
 export function outcomeText(outcome: Outcome, clock: Clock): string {
   if ('copy' in outcome) {
-    // As the operation that writes it.
+    // The copy is encoded as the `put` operation that would write it.
     const copy = cacheOperation.write(putOperation(outcome.copy, outcome.copy.writer, clock))
     return encodeJson({ copy, kept: outcome.isKept })
   }
@@ -51,8 +51,8 @@ export function answerText(answer: LeaseAnswer, clock: Clock): string {
 }
 
 /**
- * Undefined: it is no answer.
- * @param by the node it comes from
+ * Parses a coordinator's reply. Returns undefined if it is malformed.
+ * @param by The node that sent the reply.
  */
 export function readAnswer(text: string, by: string, clock: Clock): LeaseAnswer | undefined {
   const given = objectIn(text)
@@ -63,7 +63,7 @@ export function readAnswer(text: string, by: string, clock: Clock): LeaseAnswer 
   return outcome && { outcome }
 }
 
-/** Undefined: it is none. */
+/** Parses the outcome of a load. Returns undefined if it is malformed. */
 export function readOutcome(text: string, by: string, clock: Clock): Outcome | undefined {
   const given = objectIn(text)
   if (typeof given?.copy === 'string') {

@@ -1,4 +1,4 @@
-/** The commands that findings and explanations of the cache point to. */
+/** The CLI commands that the cache's findings and explanations suggest. */
 import { shellCommand } from '../../../telemetry/index.ts'
 
 export const commands = {

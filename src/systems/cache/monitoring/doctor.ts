@@ -1,48 +1,55 @@
 /**
- * The doctor's rules for caches: they help less than before, lose entries unread, serve one key
- * only, or hold different values for one.
+ * The doctor's rules for caches. They detect a falling hit rate, entries that are evicted unread, a
+ * hot key, and nodes that hold different values for the same key.
  */
 import { doctorOf, type Examination, factsOf, rule, subjects } from '../../../telemetry/index.ts'
 import { commands } from './commands.ts'
 
-/** Counts of the last five minutes, and of the half hour before. */
+/** A cache's counts for the last five minutes, and for the half hour before that. */
 export interface CacheFacts {
   readonly hits: number
   readonly misses: number
   readonly hits_before: number
   readonly misses_before: number
-  /** Entries that left for want of room, and those of them that nobody had read. */
+  /** The number of entries evicted for lack of space, and how many of those had never been read. */
   readonly evicted: number
   readonly evicted_unread: number
-  /** The key read most, with its share of the reads. Absent: there were too few. */
+  /**
+   * The most frequently read key, with its share of the reads. It is absent if there were too few
+   * reads.
+   */
   readonly hot_key?: { readonly key: string; readonly share: number }
-  /** Of the entries read most. */
+  /** The versions that this node holds of the most frequently read entries. */
   readonly versions: readonly HeldVersion[]
 }
 
 export interface HeldVersion {
   readonly key: string
-  /** Unix seconds. */
+  /** When the copy was written, in Unix seconds. */
   readonly written_at: number
   readonly writer: string
 }
 
 export interface CacheNodeFacts {
-  /** Absent: no cache, or a node of an older version. */
+  /** Absent if the node has no cache or runs an older version. */
   readonly cache?: CacheFacts
 }
 
-/** Fewer reads within five minutes say little. */
+/** Fewer reads than this in five minutes are too few to draw conclusions from. */
 const READS_MIN = 1_000
 /**
- * The share of hits that a cache must have had for its fall to matter, and what is left of it then.
+ * A drop in the hit rate is reported if the rate was at least `HIT_SHARE_MIN` and has fallen to at
+ * most `FALLEN_TO` times its earlier value.
  */
 const HIT_SHARE_MIN = 0.5
 const FALLEN_TO = 0.75
 const EVICTED_MIN = 1_000
 const UNREAD_SHARE = 0.5
 const HOT_SHARE = 0.5
-/** A change reaches other nodes within seconds, and by comparison within a minute. */
+/**
+ * How long a change may take to reach all nodes. It normally takes seconds, or up to a minute
+ * through anti-entropy.
+ */
 const SPREAD_SECONDS = 90
 
 type Exam = Examination<CacheNodeFacts>
@@ -71,7 +78,10 @@ function hasFallen(cache: CacheFacts): boolean {
   )
 }
 
-/** Values that are read once leave unread, and do no harm while others are found. */
+/**
+ * Returns whether a cache is too small. Values that are needed only once are also evicted unread,
+ * but that does no harm as long as the hit rate is good.
+ */
 function isTooSmall(cache: CacheFacts): boolean {
   const { evicted, evicted_unread: unread } = cache
   return (
@@ -79,7 +89,10 @@ function isTooSmall(cache: CacheFacts): boolean {
   )
 }
 
-/** Copies of one entry, of which some are older than a change takes to spread. */
+/**
+ * Finds entries for which some nodes still hold an old copy although the newest write has had time
+ * to spread.
+ */
 function differingIn({ nodes, trustsClock }: Exam) {
   const held = nodes.flatMap(({ cache, cluster_id: cluster, node_id: node, wall_clock: now }) =>
     trustsClock(node)

@@ -1,4 +1,4 @@
-/** Where copies of an entry lie, how old they are, and why a read missed. */
+/** Explains which nodes hold copies of an entry, how old the copies are, and why a read missed. */
 import type { Clock } from '../../../base/index.ts'
 import {
   duration,
@@ -21,7 +21,7 @@ export interface EntryExplainerDeps {
   readonly copies: Pick<Copies, 'departure' | 'peek'>
   readonly others: () => Pick<Replication, 'holders'> | undefined
   readonly clusterOf: (nodeId: string) => string | undefined
-  /** Whether this node waits for the value to be loaded. */
+  /** Returns whether this node is waiting for the value to be loaded. */
   readonly isLoading: (text: string) => boolean
 }
 
@@ -30,7 +30,10 @@ interface Held {
   readonly copy: Copy
 }
 
-/** @param name the key as people write it: `quotes:eurusd` */
+/**
+ * Explains the state of one entry.
+ * @param name The key as users write it, such as `quotes:eurusd`.
+ */
 export async function explainEntry(deps: EntryExplainerDeps, name: string): Promise<Explanation> {
   let key: CacheKey
   try {
@@ -112,7 +115,7 @@ export async function explainEntry(deps: EntryExplainerDeps, name: string): Prom
   return { ...base, ...why, next: why.verdict === 'evicted' ? [commands.cacheStats(nodeId)] : [] }
 }
 
-/** Completes the name of a node. */
+/** Describes a node's copy, as the rest of a sentence that begins with the node's name. */
 function holdingText(copy: Copy, clock: Clock): string {
   const written = `${duration(ageSeconds(copy, clock))} ago by ${copy.writer}`
   if (copy.value === undefined) return `knows that it was deleted ${written}`
@@ -140,7 +143,7 @@ const REASONS: Readonly<Record<Departure['reason'], readonly [verdict: string, t
   invalidated: ['invalidated', 'it was invalidated'],
 }
 
-/** Why this node has no value. */
+/** Explains why this node has no value. */
 function missOf(
   own: Copy | undefined,
   departure: Departure | undefined,

@@ -1,7 +1,7 @@
 /**
- * What a cache does, for the unified monitor. An operation is a read or a change. Most are counted
- * when somebody looks, so that they cost nothing; only a few reads are measured. A miss is no
- * error: errors are loads that failed.
+ * Reports a cache's activity to the unified monitor. An operation is a read or a change. Only a few
+ * reads are timed. All other operations are counted when the metrics are read, so they add no
+ * overhead. Failed loads count as errors, but misses do not.
  */
 import type { Clock } from '../../../base/index.ts'
 import { createSystemMeter } from '../../../telemetry/index.ts'
@@ -10,9 +10,9 @@ export interface CacheMeterDeps {
   readonly clock: Clock
   /** The node's name. */
   readonly systemName: string
-  /** Other nodes with a cache. */
+  /** Returns the number of other nodes that have a cache. */
   peers(): number
-  /** Since the start. */
+  /** Returns the number of operations since the node started. */
   operations(): number
   readonly failures: () => number
 }
@@ -36,7 +36,7 @@ export function createCacheMeter(deps: CacheMeterDeps) {
   return {
     metrics: meter.metrics,
     lifetimeLatencies: meter.lifetimeLatencies,
-    /** One of the operations was measured. */
+    /** Records the duration of one timed operation. */
     measured(ms: number): void {
       counted++
       meter.record(ms, true)

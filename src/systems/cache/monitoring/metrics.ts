@@ -1,4 +1,4 @@
-/** The numbers of a cache; a node without one has none. */
+/** The statistics of a cache. A node without a cache has no snapshot. */
 import {
   counter,
   counterBy,
@@ -16,15 +16,15 @@ import type { FetchSnapshot } from '../loading/fetch.ts'
 import type { ReadTiming } from './recent-reads.ts'
 
 export interface CacheSnapshot {
-  /** Reads by where the value was, and changes. */
+  /** The number of reads, by the level that had the value, and the number of changes. */
   readonly operations: LevelCounts
   readonly copies: CopiesStatistics
   readonly fetching: FetchSnapshot
-  /** Of the reads that were measured. */
+  /** The timings of the sampled reads. */
   readonly timings: Readonly<Partial<Record<string, ReadTiming>>>
-  /** Of the last five minutes; undefined: nobody read. */
+  /** The hit ratio of the last five minutes, or undefined if there were no reads. */
   readonly hitRatio: number | undefined
-  /** Undefined: the node has not started. */
+  /** The replication statistics, or undefined if the node has not started. */
   readonly replication: ReplicationSnapshot | undefined
   readonly notifications: NotificationCounts
   readonly topics: ReturnType<CacheTopics['snapshot']>
@@ -35,21 +35,21 @@ type Source = CacheSnapshot | undefined
 const copies = (of: Source) => of?.copies
 const fetching = (of: Source) => of?.fetching
 
-/** What has happened at least once. */
+/** Returns the counts that are greater than zero. */
 function countedAmong(
   counts: Readonly<Record<string, number>> | undefined,
 ): [string, number][] | undefined {
   return counts && Object.entries(counts).filter(([, count]) => count > 0)
 }
 
-/** Of the changes of entries that nodes send one another. */
+/** Returns the counts of the changes that this node has exchanged with other nodes. */
 function exchanged(of: Source): [string, number][] | undefined {
   if (of?.replication === undefined) return undefined
   const { duplicate, operations, outdated, unsent } = of.replication
   return countedAmong({ ...operations, duplicate, outdated, unsent })
 }
 
-/** The same of the counts of reads and changes, by what they are called here. */
+/** Returns the non-zero counts of reads and changes, under the labels given in `names`. */
 function happened(
   of: Source,
   names: Readonly<Partial<Record<keyof LevelCounts, string>>>,

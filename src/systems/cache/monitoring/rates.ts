@@ -1,6 +1,6 @@
 /**
- * How much the cache of a node helps, as the dashboard lists it: counted every few seconds, so that
- * there are rates.
+ * Computes the cache figures that the dashboard shows for a node. The counters are sampled every
+ * few seconds to derive rates.
  */
 import { type Cancel, type Env, threeDigits } from '../../../base/index.ts'
 import { createCountRates } from '../../../telemetry/index.ts'
@@ -44,7 +44,7 @@ export function watchNumbers(
       const reads = hits + misses
       const rate = (value: number) => (seen === undefined ? null : threeDigits(value))
       return {
-        // Of no reads none has found a value, and none has missed.
+        // Without any reads there is no hit rate.
         hit_percent: reads === 0 ? null : threeDigits((100 * hits) / reads),
         reads_per_second: rate(reads),
         entries,

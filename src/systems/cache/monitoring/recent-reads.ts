@@ -1,6 +1,6 @@
 /**
- * How a cache has done of late: a few of its reads are measured, and its counts are noted every ten
- * seconds. The doctor judges what follows from that.
+ * Tracks a cache's recent performance for the doctor. A sample of the reads is timed, and the
+ * counters are recorded every ten seconds.
  */
 import { type Cancel, copiedText, type Env, type LogScope } from '../../../base/index.ts'
 import type { CacheLevel } from '../../../wire/index.ts'
@@ -22,10 +22,13 @@ export interface CacheWatchDeps {
 }
 
 const LOOK_MS = 10_000
-/** Five minutes, and the half hour before. */
+/**
+ * The number of samples in the last five minutes (`RECENT_LOOKS`), and in that period plus the half
+ * hour before it (`LOOKS_KEPT`).
+ */
 const RECENT_LOOKS = 30
 const LOOKS_KEPT = 210
-/** Measured reads that tell which keys are read most. */
+/** The number of sampled reads that are kept to find the most frequently read keys. */
 const READS_KEPT = 512
 const HOT_READS_MIN = 200
 const VERSIONS_MAX = 20
@@ -42,7 +45,7 @@ export class RecentReads {
   readonly #deps: CacheWatchDeps
   readonly #log: LogScope
   readonly #times = new Map<ReadResult, { count: number; totalMs: number }>()
-  /** Keys of the latest measured reads, the oldest at `next`. */
+  /** A ring buffer of the keys of the latest sampled reads. The oldest is at `#next`. */
   readonly #reads: string[] = []
   #next = 0
   readonly #looks: Look[] = []
@@ -53,7 +56,7 @@ export class RecentReads {
     this.#log = deps.env.log.scope('cache.store')
   }
 
-  /** A read that was measured. */
+  /** Records a timed read. */
   read(text: string, result: ReadResult, ms: number): void {
     const time = this.#times.get(result)
     if (time === undefined) this.#times.set(result, { count: 1, totalMs: ms })
@@ -65,7 +68,7 @@ export class RecentReads {
     this.#next = (this.#next + 1) % READS_KEPT
   }
 
-  /** Mean time of the measured reads, by where the value was. */
+  /** Returns the mean duration of the timed reads, by the level that had the value. */
   timings(): Readonly<Partial<Record<ReadResult, ReadTiming>>> {
     return Object.fromEntries(
       [...this.#times].map(([result, { count, totalMs }]) => [
@@ -75,7 +78,10 @@ export class RecentReads {
     )
   }
 
-  /** Share of the reads of the last five minutes that found a value; undefined: there were none. */
+  /**
+   * Returns the fraction of the reads in the last five minutes that found a value, or undefined if
+   * there were no reads.
+   */
   hitRatio(): number | undefined {
     const now = this.#look()
     const { hits, misses } = this.#looks.at(-RECENT_LOOKS) ?? this.#looks[0] ?? now
@@ -83,7 +89,7 @@ export class RecentReads {
     return reads === 0 ? undefined : (now.hits - hits) / reads
   }
 
-  /** Of the measured reads whose value was at this node. */
+  /** Returns the mean duration of the timed reads that found their value on this node. */
   averageMs(): number {
     const here = [this.#times.get('L1'), this.#times.get('L2')]
     const count = here.reduce((sum, time) => sum + (time?.count ?? 0), 0)
@@ -142,7 +148,7 @@ export class RecentReads {
     this.#log.debug(`entries=${entries} bytes=${bytes} evicted=${evictions}`)
   }
 
-  /** How often each key was among the measured reads, the most frequent first. */
+  /** Returns how often each key occurs among the sampled reads, most frequent first. */
   #frequencies(): [key: string, count: number][] {
     const found = new Map<string, number>()
     for (const key of this.#reads) found.set(key, (found.get(key) ?? 0) + 1)

@@ -1,6 +1,6 @@
 /**
- * What a node shows of its cache: numbers, facts for the doctor, its part of STATUS, and
- * explanations.
+ * What a node reports about its cache: statistics, facts for the doctor, the cache's part of the
+ * STATUS message, and explanations.
  */
 import type { FabricHost, SystemHost } from '../../contract/index.ts'
 import type { Copies } from '../copies/copies.ts'
@@ -27,7 +27,10 @@ export interface ObservedCache {
   readonly others: () => Replication | undefined
 }
 
-/** @param cache is complete once the first of the other functions is called */
+/**
+ * @param cache The parts of the cache. They must be complete by the time any of the returned
+ *   functions is called.
+ */
 export function observeCache(cache: ObservedCache) {
   const { copies, fetching, host, levels, notifications, others, topics } = cache
   const { env, events, nodeId, settings } = host
@@ -68,12 +71,12 @@ export function observeCache(cache: ObservedCache) {
 
   return {
     meter,
-    /** A read that was measured. */
+    /** Records a timed read. */
     measured(text: string, result: ReadResult, ms: number): void {
       watch.read(text, result, ms)
       meter?.measured(ms)
     },
-    /** What other nodes choose this one by. */
+    /** Returns the profile by which other nodes rank this one. */
     profile,
     status() {
       const shown = profile()

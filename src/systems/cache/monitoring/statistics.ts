@@ -1,4 +1,4 @@
-/** The numbers of a cache as clients get them. */
+/** Returns a cache's statistics in the format that clients receive. */
 import { ATOMIC_OPERATIONS } from '../advanced/atomic.ts'
 import { CONSTRAINTS } from '../advanced/constraints.ts'
 import { NAMESPACE_OPERATIONS } from '../advanced/namespaces.ts'
@@ -12,7 +12,7 @@ export function cacheStatistics(
 ): Readonly<Record<string, unknown>> {
   const { bytes, bytesMax, entries, evictions, hits, misses, storedEntries } = copies.statistics()
   return {
-    // What has not happened yet is left out.
+    // Counters that are still zero are omitted.
     operation_stats: Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0)),
     l1_statistics: {
       hits,

@@ -1,7 +1,7 @@
 /**
- * Frames of clients. Most requests read or write one value and want nothing else. A client sends
- * those of one turn together, and what is in memory is answered together: without a promise, and
- * with little more than the values.
+ * Handles cache frames from clients. Most requests only read or write one value. A client batches
+ * such requests from one turn of its event loop, and those that can be served from memory get one
+ * combined reply, which needs no promise and contains little more than the values.
  */
 import { describeThrown, type Env, isThenable } from '../../../base/index.ts'
 import {
@@ -40,7 +40,7 @@ export interface ClientFramesDeps {
 
 const COMMA = 44
 
-/** What a read found, or nothing after a write. */
+/** The result of a read, or undefined for a miss or a write. */
 type Outcome = Reading | undefined
 
 export function clientFrames(deps: ClientFramesDeps): NonNullable<System['roles']> {
@@ -62,15 +62,16 @@ export function clientFrames(deps: ClientFramesDeps): NonNullable<System['roles'
   }
 
   /**
-   * A text reads the entry of that key; a list of key, value and perhaps time to live writes one.
-   * What takes longer is answered later, one by one.
+   * Handles a batch of requests. A string reads the entry with that key, and a list of key, value
+   * and optional time to live writes an entry. Requests that cannot complete synchronously are
+   * answered later, individually.
    */
   function many({ requests: wanted, u }: Frame, client: ClientFrame): void {
     if (typeof u !== 'string') throw new FrameError('u', 'must be a string')
     if (!Array.isArray(wanted)) throw new FrameError('requests', 'must be an array')
     const late = new Map<number, Promise<Outcome>>()
     copies.prefetch(wanted.map(keyIn))
-    // A request that failed may have left a part of its answer.
+    // An earlier batch that failed may have left part of its reply in the buffer.
     values.clear()
     for (let index = 0; index < wanted.length; index++) {
       const asked: unknown = wanted[index]
@@ -129,7 +130,9 @@ export function clientFrames(deps: ClientFramesDeps): NonNullable<System['roles'
 
   return {
     'cache-request': request,
-    /** Numbers of another cache, for whoever reads this node's log. */
+    /**
+     * Receives the statistics of another cache, which are only written to this node's debug log.
+     */
     'cache-analytics'(frame, client) {
       const { period, statistics } = readFrame(cacheAnalytics, frame, client.text, clock.wall())
       if (log.debugOn) {
@@ -141,7 +144,7 @@ export function clientFrames(deps: ClientFramesDeps): NonNullable<System['roles'
   }
 }
 
-/** Answers one request of many, which took longer than the others. */
+/** Sends a separate reply for a request of a batch that did not complete synchronously. */
 function answerLate(id: string, outcome: Promise<Outcome>, client: ClientFrame): void {
   void outcome.then(
     (reading) => client.answer(valueAnswer(id, reading)),
@@ -152,13 +155,18 @@ function answerLate(id: string, outcome: Promise<Outcome>, client: ClientFrame):
   )
 }
 
-/** Of a request as it came, which may be anything. */
+/**
+ * Returns the key of a request that has not been validated yet, or an empty string if it has none.
+ */
 function keyIn(asked: unknown): string {
   const key = Array.isArray(asked) ? asked[0] : asked
   return typeof key === 'string' ? key : ''
 }
 
-/** A value as the client wrote it. Only numbers and the like can differ from what was parsed. */
+/**
+ * Returns a value's text exactly as the client wrote it. Only values such as numbers can differ
+ * from their parsed form.
+ */
 function textOf(index: number, frame: string): string {
   const request = elementsOf(sliceAt(frame, ['requests']) ?? '[]')[index] ?? '[]'
   return elementsOf(request)[1] ?? 'null'
@@ -171,7 +179,7 @@ function valueAnswer(u: string, reading: Reading | undefined): string {
     : shortAnswer(u, 'hit', `,"entry":{"value":${value.text}}`)
 }
 
-/** For clients that asked for no metadata. */
+/** Encodes a response for a client that did not ask for metadata. */
 function shortResponse({ entry, error_message: problem, status, u }: CacheResponse): string {
   const value = entry === undefined ? '' : `,"entry":{"value":${entry.value.text}}`
   return shortAnswer(u, status, problem === undefined ? value : value + problemText(problem))

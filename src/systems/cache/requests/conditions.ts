@@ -1,15 +1,18 @@
-/** Which events or entries are meant: `{ 'new_value.bid': { $gte: 2 }, cache_level: 'L1' }`. */
+/**
+ * Conditions that select events or entries, such as `{ 'new_value.bid': { $gte: 2 }, cache_level:
+ * 'L1' }`.
+ */
 import { canonicalJson, compareCodePoints, errorLine, RawJson } from '../../../wire/index.ts'
 import { CacheInputError } from '../errors.ts'
 
 type Test = (value: unknown) => boolean
 
 /**
- * Returns whether all parts of a condition hold for a subject. What a subject does not have reads
- * as null.
- * @param subjects what they are, for messages
- * @param members what a path can begin with; it can lead into any of them
- * @throws CacheInputError
+ * Returns a function that tests whether all parts of a condition hold for a subject. A field that
+ * the subject lacks is treated as null.
+ * @param subjects A plural noun for the subjects, used in error messages.
+ * @param members The fields that a path may begin with. A path may continue into any of them.
+ * @throws {CacheInputError} If the condition is invalid.
  */
 export function compileCondition(
   condition: object,
@@ -49,7 +52,10 @@ const OPERATORS: ReadonlyMap<string, (limit: unknown) => Test> = new Map([
   ['$nin', not(isAmong)],
 ])
 
-/** An object with operators asks for all of them; anything else is the value itself. */
+/**
+ * Compiles one part of a condition. An object with operators requires all of them to hold. Anything
+ * else is compared for equality.
+ */
 function testsOf(wanted: unknown): readonly Test[] {
   const members = typeof wanted === 'object' && wanted !== null ? Object.entries(wanted) : []
   if (!members.some(([name]) => name.startsWith('$'))) return [equals(wanted)]
@@ -75,7 +81,7 @@ function equals(wanted: unknown): Test {
   return (value) => canonicalJson(value) === text
 }
 
-/** A list is among others if any of its elements is. */
+/** Implements `$in`. A value that is a list matches if any of its elements does. */
 function isAmong(wanted: unknown): Test {
   if (!Array.isArray(wanted)) throw new CacheInputError('$in and $nin need a list')
   const texts = new Set(wanted.map(identityOf))
@@ -93,7 +99,10 @@ function identityOf(wanted: unknown): string {
   }
 }
 
-/** Values of different kinds have no order. */
+/**
+ * Builds a comparison operator. Values of different types have no order, so comparing them is
+ * always false.
+ */
 function ordered(holds: (order: number) => boolean): (limit: unknown) => Test {
   return (limit) => {
     if (typeof limit !== 'string' && !isNumber(limit))

@@ -1,7 +1,7 @@
 /**
- * Results of functions, kept for every caller. The arguments are bound before: however a caller
- * passes them, equal ones give the same key. The function's own authorisation and the hooks of the
- * node have run, too.
+ * Caches the results of a function for all callers. The arguments have already been bound to
+ * parameters, so equal arguments give the same key however a caller passes them. The function's own
+ * authorization and the node's hooks have also already run.
  */
 import { type OptionRules, optionProblem, optionRules } from '../../../base/index.ts'
 import {
@@ -33,8 +33,9 @@ const OPTIONS: OptionRules<ResultCaching> = {
 type Given = (...args: readonly unknown[]) => unknown
 
 /**
- * The function with its results kept as `options.cache` says.
- * @throws RegistrationError
+ * Wraps a function so that its results are cached according to `options.cache`.
+ * @throws {RegistrationError} If an option is invalid, or the function uses `withCall` without
+ *   `cache.key`.
  */
 export function withKeptResults(
   fn: RegisteredFunction,
@@ -58,7 +59,8 @@ export function withKeptResults(
     invoke(args, call) {
       const given = withCall ? [call, ...args] : args
       const data = key === undefined ? args.map(presence) : (key as Given)(...given)
-      // As JSON first: dates, sets and maps have no members of their own.
+      // Encode the data as JSON first, because dates, sets and maps have no properties of their own
+      // to hash.
       const { identifier, namespace } = keyFromData(name, new RawJson(encodeJson(data)))
       const entry = {
         namespace,
@@ -75,14 +77,14 @@ export function withKeptResults(
   }
 }
 
-/** An argument that was left out is not one that is null. */
+/** Wraps an argument so that an omitted argument and null give different keys. */
 function presence(arg: unknown): readonly unknown[] {
   return arg === undefined ? [] : [arg]
 }
 
 /**
- * The call as its function sees it. Others may wait for the result too, so it does not end with the
- * first caller.
+ * Returns the call that the cached function receives. It is not aborted when the first caller
+ * cancels, because other callers may be waiting for the result.
  */
 function lasting(call: Call): Call {
   const { caller, command, deadlineMs, fun, requestId, version } = call

@@ -1,23 +1,24 @@
-/** What a node has in memory, as a list. */
+/** Lists the entries that a node holds in memory. */
 import { type Env, inTimeSlices, matchesTopicGlob } from '../../../base/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { ageSeconds, secondsLeft } from '../copies/copy.ts'
 import { loadedValue } from '../loading/freshness.ts'
 
-/** As clients see it. */
+/** An entry as it is listed for clients. */
 export interface HeldEntry {
   readonly key: string
   readonly access_count: number
   readonly size_bytes: number
   readonly age_seconds: number
-  /** Null: it does not expire. */
+  /** The remaining time to live in seconds, or null if the entry does not expire. */
   readonly ttl_remaining: number | null
 }
 
 /**
- * In no order. What is removed and stored again meanwhile may be missing, or there twice.
- * @param namespace empty: all of them
- * @param pattern of identifiers; `*` and `#` are wildcards
+ * Lists the matching entries in no particular order. An entry that is removed and stored again
+ * during the listing may be missing or appear twice.
+ * @param namespace The namespace to list, or an empty string for all namespaces.
+ * @param pattern A pattern for identifiers, in which `*` and `#` are wildcards.
  */
 export async function heldEntries(
   env: Pick<Env, 'clock' | 'timers'>,

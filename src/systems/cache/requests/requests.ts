@@ -1,6 +1,6 @@
 /**
- * Requests of clients in the words of the protocol: an operation comes in, a status and an entry go
- * out.
+ * Executes client requests in the terms of the wire protocol: a request names an operation, and its
+ * response has a status and an entry.
  */
 import { describeThrown, type Env, type LogScope } from '../../../base/index.ts'
 import {
@@ -33,16 +33,19 @@ export interface CacheRequestsDeps {
   readonly clusterId: string
   readonly copies: Copies
   readonly levels: Levels
-  /** Runs a strong request where its key is decided about. Default: here. */
+  /**
+   * Runs a strongly consistent request on the home node of its key. By default it runs on this
+   * node.
+   */
   readonly atHome?: CacheRequests['answer']
   /**
-   * Runs an operation that depends on what the entry holds at the one node that does such for its
-   * key. Default: here.
+   * Runs a read-modify-write operation on the one node that serializes such operations for its key.
+   * By default it runs on this node.
    */
   readonly decide?: CacheRequests['answer']
 }
 
-/** What an operation comes to; the rest of the answer is the same for all. */
+/** The operation-specific part of a response. The other fields are the same for all operations. */
 type Outcome = Pick<CacheResponse, 'status' | 'cache_level' | 'entry' | 'error_message'> & {
   readonly hops?: number
   readonly operation_id?: string
@@ -50,7 +53,7 @@ type Outcome = Pick<CacheResponse, 'status' | 'cache_level' | 'entry' | 'error_m
 type Operation = (request: CacheRequest) => Outcome | Promise<Outcome>
 
 const MISS: Outcome = { status: 'miss' }
-/** How much of the best possible speed a level has, as older programs show it. */
+/** The speed of each level as a fraction of the best possible, which older applications display. */
 const EFFICIENCY: Readonly<Record<CacheLevel, number>> = { L1: 1, L2: 0.9, L3: 0.8, L4: 0.8 }
 
 export class CacheRequests {
@@ -84,7 +87,7 @@ export class CacheRequests {
     ])
   }
 
-  /** Never rejects: what goes wrong is in the answer. */
+  /** Executes a request. It never rejects; any error is reported in the response. */
   async answer(request: CacheRequest): Promise<CacheResponse> {
     const run = this.#elsewhere(request)
     if (run === undefined) return this.#perform(request)
@@ -131,7 +134,10 @@ export class CacheRequests {
     }
   }
 
-  /** @throws CacheInputError */
+  /**
+   * Validates the metadata of a request.
+   * @throws {CacheInputError} If the metadata is invalid.
+   */
   #metadataOf(wanted: CacheMetadata): CacheMetadata {
     const { access_patterns: patterns, ttl_seconds: ttl } = wanted
     if (ttl !== null && !(ttl > 0))
@@ -201,7 +207,10 @@ export class CacheRequests {
     }
   }
 
-  /** What an operation answers stands in the place of an entry. */
+  /**
+   * Wraps an operation's result as the value of an entry, which is how the protocol returns
+   * results.
+   */
   #result(key: CacheKey | undefined, value: unknown): Outcome {
     const copy = {
       key: key ?? NO_KEY,
@@ -212,7 +221,10 @@ export class CacheRequests {
     return { status: 'hit', entry: this.#entryOf(copy, 0) }
   }
 
-  /** The trace of a load that found nothing is no value to be changed. */
+  /**
+   * Updates an entry. A stored null, which records that a load found nothing, is treated as a
+   * missing entry.
+   */
   #change<T>(
     key: CacheKey | undefined,
     options: CacheOptions,
@@ -267,7 +279,10 @@ export class CacheRequests {
     }
   }
 
-  /** Undefined: here. */
+  /**
+   * Returns the function that routes a request to the node responsible for it, or undefined if it
+   * simply runs on this node.
+   */
   #elsewhere({ operation, options }: CacheRequest): CacheRequests['answer'] | undefined {
     switch (options.consistency_level) {
       case 'strong':
@@ -280,9 +295,12 @@ export class CacheRequests {
   }
 }
 
-/** Operations on one entry. Others are about what this node holds. */
+/**
+ * The operations that can be strongly consistent, which are those on a single entry. The others
+ * concern only what this node holds.
+ */
 const STRONG: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'atomic', 'structure'])
-/** Those whose outcome depends on what the entry holds. */
+/** The operations whose outcome depends on the entry's current value. */
 const DEPENDENT: ReadonlySet<string> = new Set(['atomic', 'structure'])
 
 const NULL = new RawJson('null')

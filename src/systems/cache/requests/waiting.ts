@@ -1,8 +1,9 @@
 /**
- * `cache_wait`: answers when an entry has a value, or a later one than the caller knows.
+ * Implements `cache_wait`, which replies when an entry has a value, or a newer value than the
+ * caller knows.
  *
- * While somebody waits, the node looks a few times a second whether the entry has changed. That
- * costs a look-up in memory, and reads and writes cost nothing more.
+ * While a caller is waiting, the node polls the entry for changes several times a second. Each poll
+ * costs one lookup in memory, and reads and writes have no extra cost.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
@@ -20,7 +21,7 @@ export interface CacheWaitingDeps {
   readonly others: () => Pick<OtherCopies, 'changedAt'> | undefined
 }
 
-/** Requests on the way may not live for ever. */
+/** The longest wait, because a request between nodes must not stay open for ever. */
 const WAIT_SECONDS_MAX = 20
 const LOOK_MS = 50
 
@@ -30,7 +31,7 @@ export function waitingFunction({
   levels,
   others,
 }: CacheWaitingDeps): SystemFunction {
-  /** Those who wait for a change, each with a look that returns whether it is over. */
+  /** One check for each waiting caller. A check returns true when that caller's wait has ended. */
   const looks = new Set<() => boolean>()
   let cancel: Cancel | undefined
 
@@ -41,7 +42,7 @@ export function waitingFunction({
     cancel = undefined
   }
 
-  /** As far as this node heard. */
+  /** Returns when an entry last changed, as far as this node knows. */
   function changedAt(key: CacheKey): number {
     return Math.max(copies.stamp(keyText(key))?.writtenAt ?? 0, others()?.changedAt(key) ?? 0)
   }
@@ -71,7 +72,7 @@ export function waitingFunction({
     const key = cacheKeyOf(text)
     const untilMs = clock.monotonic() + Math.min(Math.max(0, seconds), WAIT_SECONDS_MAX) * 1000
     for (;;) {
-      // Before the look: a value may be written during it.
+      // Take the time before the lookup, because a value may be written while the lookup runs.
       const before = changedAt(key)
       const copy = (await levels.find(key, ORDINARY))?.copy
       const isNews = copy?.value !== undefined && (after === null || copy.writtenAt > after)

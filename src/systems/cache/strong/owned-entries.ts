@@ -1,10 +1,10 @@
 /**
- * The entries that this node decides about, for strong operations.
+ * The entries for which this node is the home node, which runs their strong operations.
  *
- * They lie in copies of their own, which only strong operations of this run have written. What else
- * the node holds may have come from others, and be older than what was decided before a restart.
- * Each change goes to the other copies as well, here and elsewhere, so that everybody else sees it
- * too.
+ * They are kept in a separate store that only strong operations have written to since the process
+ * started. The node's ordinary copies may have come from other nodes, and may be older than a
+ * strong write made before a restart. Each strong change is also applied to the ordinary copies, on
+ * this node and on others, so that all other readers see it.
  */
 import type { Clock, Env } from '../../../base/index.ts'
 import { CACHE_LEVELS, type CacheOptions } from '../../../wire/index.ts'
@@ -17,11 +17,14 @@ import type { OtherCopies } from '../others.ts'
 export interface HomeLevelsDeps {
   readonly env: Pick<Env, 'clock'>
   readonly nodeId: () => string
-  /** Of strong operations only. */
+  /** The copies written by strong operations only. */
   readonly decided: Copies
-  /** All others of this node: {@link besideDecided}. */
+  /** The node's ordinary copies; see {@link besideDecided}. */
   readonly copies: Copies
-  /** What operations that are not strong begin with, where nothing was decided. */
+  /**
+   * The ordinary levels, from which an operation that is not strong reads an entry that `decided`
+   * lacks.
+   */
   readonly levels: Pick<Levels, 'find'>
   readonly others: () => OtherCopies | undefined
 }
@@ -30,10 +33,11 @@ export function createHomeLevels(deps: HomeLevelsDeps): Levels {
   const { copies, decided, env, levels, nodeId, others } = deps
   const everybody: OtherCopies = {
     async find(key, options) {
-      // Whatever others have, it was not decided here.
+      // A strong operation ignores other copies, because this node did not write them as the key's
+      // home.
       if (options.consistency_level === 'strong') return undefined
       const found = await levels.find(key, options)
-      // Reading a copy of others does not decide about it.
+      // Merely reading another copy must not add it to `decided`, so `from` is left undefined.
       return found && { copy: found.copy, level: 'L3', hops: found.hops, from: undefined }
     },
     changedAt: (key) =>
@@ -50,9 +54,9 @@ export function createHomeLevels(deps: HomeLevelsDeps): Levels {
 }
 
 /**
- * The other copies of a home. An operation that is not strong may change an entry that was decided
- * about. Then what was decided is no longer the latest, and the latest was not decided: strong
- * operations find nothing.
+ * Wraps the ordinary copies of a home node. An operation that is not strong may overwrite an entry
+ * that a strong operation wrote. The strong value is then no longer the latest, and the latest
+ * value was not written strongly, so strong operations find nothing.
  */
 export function besideDecided(copies: Copies, decided: Copies, clock: Clock): Copies {
   return {
@@ -85,8 +89,8 @@ export function besideDecided(copies: Copies, decided: Copies, clock: Clock): Co
 }
 
 /**
- * Of a request at the node that decides: what was decided comes first, and every node is to learn
- * of the change.
+ * Adjusts a request's options for running on the home node: its own copy is read first, and every
+ * node is told of a change.
  */
 export function optionsAtHome(options: CacheOptions): CacheOptions {
   return { ...options, prefer_local: true, cache_levels: CACHE_LEVELS }

@@ -1,11 +1,11 @@
 /**
- * Strong operations. Each key has one home among the nodes that the setting `cache_members` lists,
- * the same for all. Operations run there one after another, or they fail: nobody else decides,
- * whoever can be reached.
+ * Strongly consistent operations. Each key has one home node among those listed in the
+ * `cache_members` setting, and all nodes agree on which it is. Operations run there one at a time,
+ * or they fail. No other node takes over, even if the home node is unreachable.
  *
- * The home keeps what it decided about apart from its other copies, which may come from anywhere
- * and be old. So after its restart a strong read finds nothing rather than an older value
- * (owned-entries.ts).
+ * The home node keeps the results of strong operations separate from its other copies, which may
+ * come from any node and be stale. After it restarts, a strong read therefore finds nothing rather
+ * than an older value (see owned-entries.ts).
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -29,11 +29,11 @@ export type Homes = ReturnType<typeof createHomes>
 export interface HomesDeps {
   readonly env: Pick<Env, 'clock'>
   readonly nodeId: () => string
-  /** As the setting has them. */
+  /** The value of the `cache_members` setting. */
   readonly members: readonly string[]
-  /** Runs a request on what this node decided about. */
+  /** Runs a request against the entries for which this node is the home. */
   perform(request: CacheRequest): Promise<CacheResponse>
-  /** Has another node {@link Homes.serve} a request. Rejects when no answer comes in time. */
+  /** Sends a request to another node's {@link Homes.serve}. Rejects if no reply arrives in time. */
   ask(home: string, request: string, members: readonly string[], timeoutMs: number): Promise<string>
 }
 
@@ -43,9 +43,9 @@ export function createHomes({ ask, env, members: given, nodeId, perform }: Homes
 
   return {
     /**
-     * Runs a strong request at the home of its key, here or there.
-     * @throws CacheHomeError (by way of the promise): there is no home, or it did not answer; then
-     *   the operation may have been done
+     * Runs a strong request on the home node of its key, which may be this node. Rejects with
+     * `CacheHomeError` if no home node is configured, or if it refused or did not reply. Without a
+     * reply, the operation may still have been performed.
      */
     async run(request: CacheRequest): Promise<CacheResponse> {
       if (members.length === 0) {
@@ -71,8 +71,9 @@ export function createHomes({ ask, env, members: given, nodeId, perform }: Homes
     },
 
     /**
-     * What another node sent: the text of a request, and its members.
-     * @returns the text of the response, or why this node refuses
+     * Handles a request from another node, given the request's text and that node's
+     * `cache_members`.
+     * @returns The text of the response, or the reason why this node refuses the request.
      */
     async serve(text: string, theirs: readonly string[]): Promise<string> {
       const problem = differentMembers(nodeId(), members, theirs)
@@ -90,14 +91,14 @@ export function createHomes({ ask, env, members: given, nodeId, perform }: Homes
   }
 }
 
-/** The setting `cache_members` in the form in which nodes compare it. */
+/** Normalizes the `cache_members` setting so that nodes can compare it. */
 export function comparableMembers(given: readonly string[]): readonly string[] {
   return [...new Set(given.map(comparableNodeUrl))].sort()
 }
 
 /**
- * Why two nodes can not decide together; undefined: they can.
- * @param theirs of the node that asks
+ * Returns an error message if two nodes have different `cache_members`, otherwise undefined.
+ * @param theirs The members of the requesting node.
  */
 export function differentMembers(
   nodeId: string,
@@ -112,8 +113,8 @@ export function differentMembers(
 export const HOME_FUNCTION = 'cache_at_home'
 
 /**
- * How other nodes reach the homes of this one.
- * @param isNode whether a connection is that of another node
+ * Returns the RPC function through which other nodes run strong operations on this node.
+ * @param isNode Returns whether a connection belongs to another node.
  */
 export function homeFunction(
   homes: Pick<Homes, 'serve'>,
@@ -133,7 +134,7 @@ export function homeFunction(
   }
 }
 
-/** Asks by calling {@link homeFunction} of the other node. */
+/** Returns an `ask` function that calls the other node's {@link homeFunction}. */
 export function askOverFabric(
   env: Pick<Env, 'clock' | 'random'>,
   clusterId: string,

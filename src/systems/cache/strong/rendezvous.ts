@@ -1,7 +1,7 @@
 /**
- * Which of several nodes a key belongs to: the one with the highest weight for it (rendezvous
- * hashing). All who know the same nodes choose the same one, and when a node comes or goes only its
- * own keys move.
+ * Returns the node that a key belongs to, which is the one with the highest weight for that key
+ * (rendezvous hashing). All callers that know the same nodes choose the same one, and when a node
+ * joins or leaves only its own keys move.
  */
 import { hash64, mixed32 } from '../../../base/index.ts'
 import type { FabricHost } from '../../contract/index.ts'
@@ -20,8 +20,8 @@ export function rendezvous(key: string, nodes: Iterable<string>): string | undef
 }
 
 /**
- * This node, and the others of its cluster that have a function and can be reached.
- * @param fabric undefined before the start
+ * Returns this node and all reachable nodes of its cluster that offer a function.
+ * @param fabric The fabric, or undefined before the node has started.
  */
 export function nodesWith(
   fun: string,

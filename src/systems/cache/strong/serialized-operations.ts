@@ -1,11 +1,11 @@
 /**
- * Atomic operations, and those on counters, sets and the like. For each key one node does them, one
- * after another, whichever node a client asks. So `putIfAbsent` has one winner, and no addition is
- * lost.
+ * Serializes atomic operations and operations on data structures such as counters and sets. For
+ * each key, one node runs them one at a time, whichever node the client asks. So `putIfAbsent` has
+ * exactly one winner, and no increment is lost.
  *
- * With the setting `cache_members` that node is always the same, and while it can not be reached
- * the operations fail. Without the setting it is one of the nodes that can be reached: parts of a
- * cluster that are cut off from each other decide for themselves.
+ * With the `cache_members` setting, that node is always the same, and the operations fail while it
+ * is unreachable. Without the setting it is chosen among the reachable nodes, so each side of a
+ * network partition runs the operations independently.
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { type Caller, forNodes, ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -33,23 +33,23 @@ export interface DecidingDeps {
   readonly env: Pick<Env, 'clock' | 'random'>
   readonly clusterId: string
   readonly nodeId: () => string
-  /** As the setting has them, in the form of {@link comparableNodeUrl}. */
+  /** The nodes of the `cache_members` setting, normalized by {@link comparableNodeUrl}. */
   readonly members: readonly string[]
-  /** Undefined before the start. */
+  /** Returns the fabric, or undefined before the node has started. */
   readonly fabric: () =>
     | Pick<FabricHost, 'callNode' | 'catalog' | 'links' | 'nodeProblem'>
     | undefined
   readonly others: () => Pick<Replication, 'latestChange' | 'learn'> | undefined
-  /** Does an operation as the node that decides. */
+  /** Runs an operation as the node responsible for its key. */
   decide(request: CacheRequest): Promise<CacheResponse>
-  /** Does it on the copies that this node has, as nodes of earlier releases do. */
+  /** Runs an operation on this node's own copies, as nodes of earlier releases do. */
   runHere(request: CacheRequest): Promise<CacheResponse>
 }
 
 const DECIDE_FUNCTION = 'cache_decide'
 
 export class SerializedOperations {
-  /** For other nodes. */
+  /** The RPC function that other nodes call. */
   readonly function: SystemFunction
   readonly #deps: DecidingDeps
   readonly #caller: Caller
@@ -73,9 +73,9 @@ export class SerializedOperations {
   }
 
   /**
-   * Does an operation at the node that decides about its key, here or there.
-   * @throws CacheHomeError (by way of the promise): that node did not answer; then the operation
-   *   may have been done
+   * Runs an operation on the node responsible for its key, which may be this node. Rejects with
+   * `CacheHomeError` if that node did not reply, in which case the operation may still have been
+   * performed.
    */
   async run(request: CacheRequest): Promise<CacheResponse> {
     const text = keyText(cacheKeyOf(request.key))
@@ -85,8 +85,8 @@ export class SerializedOperations {
   }
 
   /**
-   * The node that decides about a key.
-   * @param tried nodes that a request could not be sent to
+   * Returns the node responsible for a key.
+   * @param tried The nodes to skip, because the request could not be sent to them.
    */
   #deciderOf(text: string, tried: ReadonlySet<string>): string {
     const { clusterId, fabric, nodeId } = this.#deps
@@ -102,7 +102,10 @@ export class SerializedOperations {
       .find(({ node_id }) => comparableNodeUrl(node_id) === url)
   }
 
-  /** Undefined: the operation was not done, because the node can not be reached. */
+  /**
+   * Sends an operation to another node. Returns undefined if the node is unreachable and the
+   * operation was therefore not performed.
+   */
   async #ask(
     node: string,
     request: CacheRequest,
@@ -133,18 +136,22 @@ export class SerializedOperations {
     const answered = answer instanceof RawJson ? answer.parse() : answer
     if (typeof answered === 'string') return this.#responseIn(answered)
     const { error_type: type } = (answered ?? {}) as { readonly error_type?: unknown }
-    // Without a type it is the failure of a node on the way: the function did not run.
+    // An error without a type comes from a node along the route, so the function did not run.
     if (type === undefined) return undefined
     throw new CacheHomeError(
       `${node}, which decides about ${text}, answered ${errorLine(answered)}`,
     )
   }
 
-  /** @throws CacheHomeError when the other node refuses */
+  /**
+   * Parses another node's reply.
+   * @throws {CacheHomeError} If the node refused the request.
+   */
   #responseIn(answer: string): CacheResponse {
     const end = answer.indexOf('\n')
     if (end < 0) throw new CacheHomeError(answer)
-    // So that this node does not go on answering with what the operation replaced.
+    // Apply the reported change now, so that this node stops returning the value that the operation
+    // replaced.
     if (end > 0) this.#deps.others()?.learn(this.#changeIn(answer.slice(0, end)))
     const response = answer.slice(end + 1)
     return readFrame(cacheResponse, JSON.parse(response), response, this.#deps.env.clock.wall())
@@ -158,7 +165,10 @@ export class SerializedOperations {
     )
   }
 
-  /** At the one node that may, or not at all. */
+  /**
+   * Runs an operation on the one member responsible for its key, and fails if that member is
+   * unreachable.
+   */
   async #runAtMember(request: CacheRequest, text: string): Promise<CacheResponse> {
     const member = rendezvous(text, this.#deps.members) as string
     if (member === comparableNodeUrl(this.#deps.nodeId())) return this.#deps.decide(request)
@@ -189,8 +199,9 @@ export class SerializedOperations {
   }
 
   /**
-   * @returns the latest change of the entry, if one is known, and the response in the next line; or
-   *   in one line why this node refuses
+   * Handles an operation from another node.
+   * @returns Two lines: the entry's latest change (empty if none is known) and the response. If
+   *   this node refuses the request, a single line with the reason.
    */
   async #serve(
     requestText: string,
@@ -203,9 +214,11 @@ export class SerializedOperations {
     const frame = JSON.parse(requestText) as Record<string, unknown>
     const request = decodeCacheRequest(frame, requestText, this.#deps.env.clock.wall())
     const text = keyText(cacheKeyOf(request.key))
-    // What the asking node has seen of the entry comes before the operation.
+    // First apply the latest change that the requesting node has seen, so that the operation is
+    // ordered after it.
     if (known !== '') this.#deps.others()?.learn(this.#changeIn(known))
-    // Who asks may not know yet that a node came or went.
+    // The requester may not know yet that a node has joined or left, so the request may be
+    // forwarded once more.
     const response =
       this.#deps.members.length > 0 || isPassedOn
         ? await this.#deps.decide(request)

@@ -1,6 +1,6 @@
 /**
- * The levels for programs in the node's process: strong operations go to the home of their key, all
- * others stay as they are.
+ * Wraps the cache levels for applications in the node's process. Strong operations go to the home
+ * node of their key, and all others are unaffected.
  */
 import type { Env } from '../../../base/index.ts'
 import {
@@ -13,7 +13,7 @@ import {
 import { CacheHomeError } from '../errors.ts'
 import { type Levels, membersOf, NO_METADATA, type Reading } from '../levels.ts'
 
-/** @param run see {@link Homes.run} */
+/** @param run See {@link Homes.run}. */
 export function withStrongOperations(
   levels: Levels,
   { clock, random }: Pick<Env, 'clock' | 'random'>,

@@ -1,6 +1,6 @@
 /**
- * Strong operations of a node: where they run, how others reach them, and how programs of this node
- * do.
+ * Assembles a node's strong operations: where they run, and how other nodes and the local
+ * application reach them.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
@@ -29,21 +29,21 @@ export interface StrongOperationsDeps {
   readonly settings: Settings
   readonly nodeId: () => string
   readonly copies: Copies
-  /** For what this node decides about. */
+  /** The copies of the entries for which this node is the home. */
   readonly decided: Copies
   readonly levels: Levels
   readonly others: () => Replication | undefined
-  /** Undefined before the start. */
+  /** Returns the fabric, or undefined before the node has started. */
   readonly fabric: () => FabricHost | undefined
 }
 
 export interface StrongOperations {
   readonly run: Homes['run']
-  /** Runs those that one node decides about, though they are not strong. */
+  /** Runs the operations that are not strong but must still be serialized by one node. */
   readonly decide: SerializedOperations['run']
-  /** For other nodes. */
+  /** The RPC functions that other nodes call. */
   readonly functions: readonly SystemFunction[]
-  /** With strong operations. */
+  /** The cache levels, extended with strong operations. */
   readonly levels: Levels
 }
 
@@ -89,10 +89,15 @@ export function createStrongOperations(deps: StrongOperationsDeps): StrongOperat
   }
 }
 
-/** Of the cache's memory, on nodes that decide about keys. */
+/**
+ * The fraction of the cache's memory that is reserved for strong operations when `cache_members` is
+ * set.
+ */
 const DECIDED_SHARE = 1 / 4
 
-/** What the node holds, and apart from it what it decided about. */
+/**
+ * Creates the node's ordinary copies, and the separate store for the results of strong operations.
+ */
 export function createHomeCopies(
   host: SystemHost,
   notifications: Notifications,
@@ -100,7 +105,7 @@ export function createHomeCopies(
   const { cacheCapacityMb, cacheMembers } = host.settings
   if (cacheMembers.length === 0) {
     const copies = createNodeCopies(host, 1, notifications)
-    // Nothing is decided.
+    // Without `cache_members` there are no strong operations, so no separate store is needed.
     return { copies, decided: copies }
   }
   const decided = new MemoryCopies(host.env, cacheCapacityMb * 2 ** 20 * DECIDED_SHARE)

@@ -1,14 +1,18 @@
 /**
- * Commands as JSON. What JSON would change or lose is refused, since it would be wrong on all
- * members and for good.
+ * Encodes commands as JSON. A value that JSON would alter or drop is refused, because the wrong
+ * value would be applied permanently on all members.
  */
 import { EncodingError, encodeJson } from '../../../wire/index.ts'
 import { RaftCommandError } from '../errors.ts'
 
-/** Python members close a link on which a message of more than 1 MiB comes. */
+/** Python members close the link when they receive a message larger than 1 MiB. */
 const COMMAND_BYTES_MAX = 768 * 1024
 
-/** @throws RaftCommandError */
+/**
+ * Encodes a command.
+ * @throws {RaftCommandError} If the command is null or undefined, is too large, or cannot be
+ *   represented as JSON.
+ */
 export function commandText(command: unknown): string {
   if (command === undefined || command === null)
     throw new RaftCommandError(`the command is ${command}, and members apply none of these`)
@@ -29,7 +33,10 @@ export function commandText(command: unknown): string {
   return text
 }
 
-/** What would become null. The value has no cycles. */
+/**
+ * Describes the first part of a value that JSON would turn into null, if there is one. The value
+ * must have no cycles.
+ */
 function lostIn(value: unknown, where: string): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : `${where} is ${value}`
   if (typeof value !== 'object' || value === null) return undefined

@@ -1,4 +1,4 @@
-/** The default group as a system of a node that `raft_members` lists. */
+/** Creates the default group's system for a node that is listed in `raft_members`. */
 
 import { InvalidOptionError, RAFT_TOPICS } from '../../../wire/index.ts'
 import type { System, SystemHost } from '../../contract/index.ts'

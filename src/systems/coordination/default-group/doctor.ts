@@ -10,36 +10,42 @@ import {
 
 const { flag, listOf, number, optional, record, text } = factsOf
 
-/** A member that answers, and does not have what the others have. */
+/** A member that responds but lags behind the others. */
 const behindFacts = record({
   node: text,
-  /** Committed entries that it lacks. */
+  /** The number of committed entries that the member lacks. */
   entries: number,
-  /** False: it has lost its log, and gets the state as a whole. */
+  /** False if the member has lost its log and receives snapshots instead. */
   has_log: flag,
 })
 
 const groupFacts = record({
-  /** Absent: none. */
+  /** Absent if no leader is known. */
   leader: optional(text),
-  /** Members without a link to this node. */
+  /** The members that have no link to this node. */
   missing: listOf(text),
-  /** Of its log. */
+  /** The number of entries in the member's log. */
   entries: number,
-  /** Why the member of this node can not go on. */
+  /** Why this node's member has stopped, if it has. */
   stopped: optional(text),
-  /** As the leader knows them; absent: this is not the leader, or a node of an older version. */
+  /**
+   * The lagging members, as the leader sees them. Absent if this node is not the leader or runs an
+   * older version.
+   */
   behind: optional(listOf(behindFacts)),
 })
 export type DefaultGroupFacts = FactsOf<typeof groupFacts>
 
 const nodeFacts = record({
-  /** Absent: no member. */
+  /** Absent if the node is not a member. */
   raft: optional(groupFacts),
 })
 export type DefaultGroupNodeFacts = FactsOf<typeof nodeFacts>
 
-/** They take some hundred megabytes of memory, and a new member needs minutes for them. */
+/**
+ * A log of this length takes a few hundred megabytes of memory, and a new member needs minutes to
+ * receive it.
+ */
 const ENTRIES_MANY = 1_000_000
 
 type Exam = Examination<DefaultGroupNodeFacts>
@@ -48,7 +54,7 @@ type MemberFacts = DefaultGroupFacts & { readonly node: string }
 const membersIn = ({ nodes }: Exam): MemberFacts[] =>
   nodes.flatMap(({ node_id: node, raft }) => (raft === undefined ? [] : [{ node, ...raft }]))
 
-/** Evidence about a group without a leader: which members its node can reach. */
+/** Returns evidence for a group without a leader: which members the node cannot reach. */
 export function reachOf({
   missing,
   node,
@@ -63,7 +69,7 @@ export function reachOf({
   ]
 }
 
-/** Members that lack entries, each with the leader that says so. */
+/** Returns the lagging members, each with the leader that reports it. */
 const behindIn = (exam: Exam) =>
   membersIn(exam).flatMap(({ behind = [], node: leader }) =>
     behind.map((member) => ({ ...member, leader })),

@@ -1,11 +1,11 @@
-/** The numbers of a member of the default group. */
+/** The metrics of a member of the default group. */
 import { gauge, type MetricSection, metricTable } from '../../../telemetry/index.ts'
 import { countMetrics } from '../raft/count-metrics.ts'
 import type { RaftStatus } from './node-raft.ts'
 
 const member = (status: RaftStatus | undefined) => status
 
-/** Undefined: no program of this node has joined the group. */
+/** The status is undefined if no application on this node has joined the group. */
 export const defaultGroupMetrics: readonly MetricSection<RaftStatus | undefined>[] = [
   {
     title: 'Raft group of programs',

@@ -1,45 +1,50 @@
 /**
- * What programs use as `node.raft`: the same state on several nodes, also of the Python
- * implementation.
+ * The API that applications use as `node.raft`. It replicates one state across several nodes, which
+ * may include Python nodes.
  */
 import type { Optional } from '../../../base/index.ts'
 import type { RaftCounts } from '../raft/counts.ts'
 import type { RaftTimes } from '../raft/mixed-timing.ts'
 
 /**
- * The state of a program. Every member applies the same commands in the same order, so what `apply`
- * does must follow from its arguments and the state alone: no clock, no chance.
+ * An application's replicated state. Every member applies the same commands in the same order, so
+ * `apply` must be deterministic: it may depend only on its arguments and the state, not on a clock
+ * or on random numbers.
  */
 export interface RaftStateMachine<Command = unknown, Result = unknown> {
   /**
-   * Changes the state at once, not later. What it returns, or throws, is the outcome of `propose`.
-   * @param index rises with every command
+   * Applies a command to the state. It must do so synchronously. Its return value or error becomes
+   * the outcome of `propose`.
+   * @param index The command's log index, which increases with every command.
    */
   apply(command: Command, index: number): Result
-  /** The whole state. With it, the next start need not apply all commands again. */
+  /**
+   * Serializes the whole state, so that the next start does not have to apply all commands again.
+   */
   snapshot(): string | Uint8Array
-  /** Replaces the state by one that `snapshot` has written, here or on another member. */
+  /** Replaces the state with one that `snapshot` produced, on this member or another. */
   restore(snapshot: Buffer): void
 }
 
 export interface RaftJoinOptions extends Optional<RaftTimes> {
   /**
-   * Text of `persistent_state.json` of the Python member whose place this one takes. It counts at
-   * the first start only.
+   * The contents of `persistent_state.json` of the Python member that this one replaces. It is used
+   * only on the first start.
    */
   readonly pythonState?: string | undefined
 }
 
 export interface RaftWaitOptions {
-  /** Default: 5000. */
+  /** How long to wait, in milliseconds. Defaults to 5000. */
   readonly timeoutMs?: number | undefined
 }
 
 export interface NodeRaft {
   /**
-   * This node takes part in the group with the state of this program: at once, or when the node
+   * Joins the group with the application's state machine, either immediately or when the node
    * starts.
-   * @throws InvalidOptionError
+   * @throws {InvalidOptionError} If the state machine or an option is invalid, or the application
+   *   has already joined.
    */
   join<Command = unknown, Result = unknown>(
     machine: RaftStateMachine<Command, Result>,
@@ -48,54 +53,61 @@ export interface NodeRaft {
 }
 
 export interface RaftGroup<Command = unknown, Result = unknown> {
-  /** URL of the node that leads; undefined: none is known here. */
+  /** The URL of the leader's node, or undefined if this node knows of no leader. */
   readonly leader: string | undefined
   readonly isLeader: boolean
   /**
-   * Resolves with what `apply` has returned here, once a majority has stored the command. Rejects
-   * with
+   * Proposes a command. Once a majority has stored it, resolves with the value that `apply`
+   * returned on this node. Rejects with:
    *
-   * - `NotLeaderError`, whose `leader` says who can do it; nothing was changed. `SupersededError`
-   *   is one of these: another leader took over before a majority had the command;
-   * - `OutcomeUnknownError`: no majority answered in time, and the command may still be applied;
-   * - `RaftCommandError`: JSON can not carry the command;
-   * - what `apply` throws.
+   * - `NotLeaderError` if this node is not the leader. Its `leader` names the node to ask, and
+   *   nothing was changed. The subclass `SupersededError` means that another leader took over
+   *   before a majority had stored the command.
+   * - `OutcomeUnknownError` if no majority responded in time. The command may still be applied.
+   * - `RaftCommandError` if the command cannot be represented as JSON.
+   * - Any error that `apply` throws.
    */
   propose(command: Command, options?: RaftWaitOptions): Promise<Result>
   /**
-   * Resolves when the state here has all that was proposed successfully before the call, on any
-   * member. Only the leader can know that: others reject with `NotLeaderError`. Without it, a
-   * program reads what this node has, which may be old.
+   * Resolves once the local state reflects every command that was successfully proposed, on any
+   * member, before this call. Only the leader can guarantee that, so other members reject with
+   * `NotLeaderError`. An application that reads its state without this call may see stale data.
    */
   read(options?: RaftWaitOptions): Promise<void>
   /**
-   * Resolves with the URL of the leader, as soon as one is known. Rejects with NoMajorityError when
-   * nobody was elected in time.
+   * Resolves with the URL of the leader as soon as one is known. Rejects with `NoMajorityError` if
+   * no leader is elected in time.
    */
   elected(options?: RaftWaitOptions): Promise<string>
   /**
-   * Calls back with each new leader, and with undefined when there is none. The function returned
-   * ends that.
+   * Calls `changed` with each new leader, and with undefined when there is none. Returns a function
+   * that removes the callback.
    */
   onLeader(changed: (leader: string | undefined) => void): () => void
-  /** Does nothing unless this node leads. Afterwards another one is elected, or it is again. */
+  /**
+   * Gives up the leadership, and does nothing if this node is not the leader. A new election
+   * follows, which this node may win again.
+   */
   stepDown(): void
   status(): RaftStatus
 }
 
-/** Under the names of the Python implementation. Counters begin with the start of the node. */
+/**
+ * The status of a member, with the field names of the Python implementation. The counters start at
+ * zero when the node starts.
+ */
 export interface RaftStatus extends Readonly<Omit<RaftCounts, 'sample'>> {
   readonly node_id: string
   readonly current_leader: string | null
   /**
-   * `waiting`: the program has not joined, or the node has not started. `stopped`: it can not go
-   * on, as the log says.
+   * The member's role. `waiting` means that the application has not joined or the node has not
+   * started. `stopped` means that the member cannot continue; the node's log gives the reason.
    */
   readonly current_state: 'waiting' | 'follower' | 'candidate' | 'leader' | 'stopped'
   readonly current_term: number
   readonly commit_index: number
   readonly last_applied: number
-  /** Entries. */
+  /** The number of entries in the log. */
   readonly log_size: number
   readonly votes_received: number
 }

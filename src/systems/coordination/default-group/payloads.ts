@@ -1,6 +1,6 @@
 /**
- * Raft messages in the format of the Python implementation: their fields as JSON, and back.
- * Commands stay the text that they came as.
+ * Encodes and decodes Raft messages in the JSON format of the Python implementation. Commands are
+ * kept as the exact text in which they arrived.
  */
 import { isObject } from '../../../base/index.ts'
 import { floatText, memberStarts, quoted, scanArray, valueText } from '../../../wire/index.ts'
@@ -15,8 +15,10 @@ export const RPC_KINDS: ReadonlySet<string> = new Set<RpcKind>([
 ])
 
 /**
- * @param self URL of the node that asks.
- * @returns undefined: other implementations do not know this message
+ * Encodes a request.
+ * @param self The URL of the sending node.
+ * @returns The JSON text, or undefined for a kind of request that other implementations do not
+ *   know.
  */
 export function requestText(self: string, request: RaftRequest): string | undefined {
   const id = quoted(self)
@@ -38,7 +40,7 @@ export function answerText(self: string, answer: RaftAnswer): string {
     case 'append_entries':
       return `{"term":${answer.term},"success":${answer.success},"follower_id":${id},"match_index":${answer.matchIndex},"conflict_index":${answer.conflictIndex},"conflict_term":${answer.conflictTerm}}`
     case 'install_snapshot':
-      // Others skip `success`, and do not send it.
+      // Other implementations ignore `success` and do not send it.
       return `{"term":${answer.term},"follower_id":${id},"success":${answer.success}}`
     default:
       return `{"term":${answer.term},"vote_granted":${answer.granted},"voter_id":${id}}`
@@ -46,9 +48,11 @@ export function answerText(self: string, answer: RaftAnswer): string {
 }
 
 /**
- * @param sender who the message is from; it can only speak for itself
- * @returns undefined: a field is missing or makes no sense
- * @throws SyntaxError when it is not JSON
+ * Decodes a request.
+ * @param sender The node that sent the message. The request must name this node as its candidate or
+ *   leader.
+ * @returns The request, or undefined if a field is missing or invalid.
+ * @throws {SyntaxError} If the text is not JSON.
  */
 export function readRequest(kind: RpcKind, text: string, sender: string): RaftRequest | undefined {
   const fields = JSON.parse(text) as Fields
@@ -112,7 +116,7 @@ function readSnapshotPart(fields: Fields, term: number): RaftRequest | undefined
   }
 }
 
-/** As {@link readRequest}. */
+/** Decodes a response, with the same rules as {@link readRequest}. */
 export function readAnswer(kind: RpcKind, text: string, sender: string): RaftAnswer | undefined {
   const fields = JSON.parse(text) as Fields
   if (!isObject(fields) || fields[kind === 'request_vote' ? 'voter_id' : 'follower_id'] !== sender)
@@ -151,7 +155,7 @@ export function readAnswer(kind: RpcKind, text: string, sender: string): RaftAns
   }
 }
 
-/** Undefined: there is one that makes no sense. */
+/** Decodes the entries of a request. Returns undefined if any of them is invalid. */
 function entriesOf(parsed: readonly unknown[], text: string): Entry[] | undefined {
   const entries: Entry[] = []
   let place = 0
@@ -166,8 +170,9 @@ function entriesOf(parsed: readonly unknown[], text: string): Entry[] | undefine
 const TYPES: ReadonlySet<unknown> = new Set<EntryType>(['command', 'config', 'noop', 'snapshot'])
 
 /**
- * @param parsed the value whose text starts at `start`.
- * @returns undefined: it is no entry of a log
+ * Decodes one log entry.
+ * @param parsed The parsed value whose text begins at `start`.
+ * @returns The entry, or undefined if the value is not a valid log entry.
  */
 export function entryOf(parsed: unknown, text: string, start: number): Entry | undefined {
   if (!isObject(parsed)) return undefined
@@ -191,7 +196,10 @@ export function entryOf(parsed: unknown, text: string, start: number): Entry | u
   return { term, index, type: type as EntryType, command, clientId, requestId, timestamp }
 }
 
-/** @param more further members, each with a comma before it */
+/**
+ * Encodes one log entry.
+ * @param more The JSON text of additional fields, each preceded by a comma.
+ */
 export function entryText(
   { clientId, command, index, requestId, term, timestamp, type }: Entry,
   more = '',

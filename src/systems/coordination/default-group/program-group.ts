@@ -1,4 +1,7 @@
-/** What a program gets when it joins the default group, also before its node has started. */
+/**
+ * The handle that an application gets when it joins the default group, which it may do before its
+ * node has started.
+ */
 import { defined, type Env, optionProblem, optionRules } from '../../../base/index.ts'
 import { InvalidOptionError, NoMajorityError } from '../../../wire/index.ts'
 import { NotLeaderError } from '../errors.ts'
@@ -20,11 +23,11 @@ export interface ProgramGroup {
   readonly machine: RaftStateMachine
   readonly times: RaftTimes
   readonly pythonState: string | undefined
-  /** The member runs. */
+  /** Called when the member has started. */
   begin(group: Group<Outcome>): void
-  /** The leader may be another one. */
+  /** Called when the leader may have changed. */
   changed(): void
-  /** The member has ended with its node, or can not go on. */
+  /** Called when the member has stopped with its node, or cannot continue. */
   stopped(): void
 }
 
@@ -35,7 +38,7 @@ const JOIN_OPTIONS = {
   electionTimeoutMaxSeconds: optionRules.positiveSeconds,
   heartbeatIntervalSeconds: optionRules.positiveSeconds,
   rpcTimeoutSeconds: optionRules.positiveSeconds,
-  // Python members expect no more.
+  // Python members expect at most 100 entries per request.
   maxLogEntriesPerRequest: {
     holds: (value: unknown) => optionRules.count.holds(value) && (value as number) <= 100,
     wanted: 'a whole number from 1 to 100',
@@ -43,7 +46,10 @@ const JOIN_OPTIONS = {
   pythonState: optionRules.text,
 }
 
-/** @throws InvalidOptionError */
+/**
+ * Creates the handle for an application that joins the group.
+ * @throws {InvalidOptionError} If the state machine or an option is invalid.
+ */
 export function createProgramGroup(
   env: Pick<Env, 'log' | 'random' | 'timers'>,
   nodeId: () => string,
@@ -178,7 +184,7 @@ function checked(machine: RaftStateMachine, options: RaftJoinOptions): RaftTimes
     throw new InvalidOptionError(
       `electionTimeoutMaxSeconds must be more than electionTimeoutMinSeconds, and ${max} is not more than ${min}`,
     )
-  // Two lost heartbeats must not cost a leader its place.
+  // A leader must be able to lose two heartbeats without being deposed.
   if (heartbeat >= min / 3)
     throw new InvalidOptionError(
       `heartbeatIntervalSeconds must be less than a third of electionTimeoutMinSeconds, and ${heartbeat} is not less than a third of ${min}`,

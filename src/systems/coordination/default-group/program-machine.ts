@@ -1,6 +1,7 @@
 /**
- * The state machine of a program as a group runs it: commands are JSON texts, snapshots bytes, and
- * what the program throws is the outcome of its command.
+ * Adapts an application's state machine to the interface that a group runs. Commands are JSON
+ * texts, snapshots are bytes, and an error thrown by the application becomes the outcome of its
+ * command.
  */
 import { isThenable, type LogScope } from '../../../base/index.ts'
 import { parseJson } from '../../../wire/index.ts'
@@ -12,7 +13,7 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown }
 export function programMachine(machine: RaftStateMachine, log: LogScope): StateMachine<Outcome> {
   return {
     apply(text, index) {
-      // Others may submit null, which no member applies.
+      // Other implementations may submit null, which no member applies.
       if (text === 'null') return { value: undefined }
       try {
         const value = machine.apply(parseJson(text), index)

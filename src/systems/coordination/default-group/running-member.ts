@@ -1,4 +1,4 @@
-/** The member of the default group that a node has. */
+/** Runs this node's member of the default group. */
 import { comparableNodeUrl, type LogScope } from '../../../base/index.ts'
 import type { FabricMessage, PayloadScan } from '../../../wire/index.ts'
 import type { FabricHost, SystemHost } from '../../contract/index.ts'
@@ -23,19 +23,19 @@ export class RunningMember {
   readonly #host: SystemHost
   readonly #log: LogScope
   readonly #store: MemberStore
-  /** In the normal form of their URLs. */
+  /** The normalized URLs of all members. */
   readonly #members: readonly string[]
   #stored: StoredMember | undefined
-  /** URL of this node, once it has one. */
+  /** The URL of this node, or an empty string until it is known. */
   #self = ''
   #fabric: FabricHost | undefined
   #transport: PythonTransport | undefined
-  /** Votes and stores entries until the program joins. */
+  /** Votes and stores entries until the application joins. */
   #waiting: WaitingMember | undefined
   #program: ProgramGroup | undefined
   #group: Group<Outcome> | undefined
   #stoppedBecause: string | undefined
-  /** The log says already that the program has to join. */
+  /** Whether the warning that the application must join has been logged. */
   #isWarned = false
 
   private constructor(host: SystemHost, store: MemberStore, stored: StoredMember | undefined) {
@@ -47,8 +47,8 @@ export class RunningMember {
   }
 
   /**
-   * Reads what the member has stored.
-   * @throws CoordinationSetupError, DamagedMemberError (by way of the promise)
+   * Loads the member's stored state. Rejects with `CoordinationSetupError` if the node's settings
+   * do not allow a member, and with `DamagedMemberError` if the state is corrupt.
    */
   static async open(host: SystemHost): Promise<RunningMember> {
     const { env, settings } = host
@@ -71,12 +71,16 @@ export class RunningMember {
     return new RunningMember(host, store, stored)
   }
 
-  /** Why it can not go on. */
+  /** Why the member has stopped, if it cannot continue. */
   get stoppedBecause(): string | undefined {
     return this.#stoppedBecause
   }
 
-  /** @throws CoordinationSetupError */
+  /**
+   * Connects the member to the fabric.
+   * @throws {CoordinationSetupError} If `raft_members` does not list this node, or the storage
+   *   belongs to another node.
+   */
   join(fabric: FabricHost): void {
     const { env, settings } = this.#host
     const { catalog, links, nodeId, peers, router } = fabric
@@ -103,12 +107,12 @@ export class RunningMember {
   }
 
   /**
-   * Called when the node runs and its program has not joined yet: the stored member takes part
-   * without it.
+   * Called when the node is running but its application has not joined yet. The stored member then
+   * takes part without the application.
    */
   awaitProgram(): void {
-    // Without a stored state, the program may still bring that of a Python member, and with it a
-    // vote.
+    // Without stored state the member must not vote yet, because the application may still supply a
+    // Python member's state, including a vote already cast.
     if (this.#stored === undefined) return
     this.#waiting = new WaitingMember(
       {
@@ -124,8 +128,8 @@ export class RunningMember {
   }
 
   /**
-   * Called when the node runs and its program has joined. Rejects when the state can not be taken
-   * over or stored.
+   * Called when the node is running and its application has joined. Rejects if the state cannot be
+   * imported or stored.
    */
   async begin(program: ProgramGroup): Promise<void> {
     this.#program = program
@@ -147,7 +151,7 @@ export class RunningMember {
     )
   }
 
-  /** Other members without a link to this node. */
+  /** Returns the other members that have no link to this node. */
   missing(): readonly string[] {
     const { links, peers } = this.#fabric ?? {}
     return this.#others.filter(
@@ -170,14 +174,17 @@ export class RunningMember {
     return this.#members.filter((url) => url !== this.#self)
   }
 
-  /** As the settings have them now: that is how the members of this group change. */
+  /**
+   * The membership according to the current settings. Changing the settings is how this group's
+   * membership changes.
+   */
   get #configured(): Members {
     return { voters: this.#members, learners: [] }
   }
 
   /**
-   * Nothing is stored: the member begins empty, or with the state of the Python member whose place
-   * it takes.
+   * Creates the state of a member that has nothing stored. It starts empty, or with the state of
+   * the Python member that it replaces.
    */
   async #firstState({ pythonState }: ProgramGroup): Promise<StoredMember> {
     const members = this.#configured
@@ -261,7 +268,10 @@ function takenState(text: string): ReturnType<typeof readPythonState> {
   }
 }
 
-/** An empty member under the same URL could vote for a second time. */
+/**
+ * Builds the error for corrupt state. It advises a new URL, because an empty member under the same
+ * URL could vote twice in one term.
+ */
 function damaged(what: string, { cause, damage }: DamagedMemberError): DamagedMemberError {
   const advice =
     'Give the node another port and an empty storage, and list its new URL in raft_members on all members'

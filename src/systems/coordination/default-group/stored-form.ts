@@ -1,7 +1,7 @@
 /**
- * The stored log in the form that the Python implementation gives it: entries with a checksum each.
- * What a Python member has stored can be taken over, so that a member of this implementation can go
- * on in its place.
+ * Stores the log in the format of the Python implementation, in which each entry has a checksum.
+ * The state stored by a Python member can be imported, so that a member of this implementation can
+ * replace it.
  */
 import { createHash } from 'node:crypto'
 import type { Env } from '../../../base/index.ts'
@@ -29,7 +29,7 @@ export function createStoredForm({ clock, random }: Pick<Env, 'clock' | 'random'
       const record: SnapshotRecord = {
         last_included_index: index,
         last_included_term: term,
-        // Databases keep texts, not any sequence of bytes.
+        // The state is Base64-encoded because databases store text, not arbitrary bytes.
         state_machine_state: btoa(state),
         configuration: [...members.voters].sort(compareCodePoints),
         snapshot_id: random.ulid(),
@@ -55,17 +55,17 @@ export function createStoredForm({ clock, random }: Pick<Env, 'clock' | 'random'
 export interface SnapshotRecord {
   readonly last_included_index: number
   readonly last_included_term: number
-  /** Base64. */
+  /** The state, encoded as Base64. */
   readonly state_machine_state: string
-  /** Members, in order. */
+  /** The members, sorted. */
   readonly configuration: readonly string[]
   readonly snapshot_id: string
-  /** Unix seconds. */
+  /** When the snapshot was taken, in Unix seconds. */
   readonly created_at: number
   readonly size_bytes: number
 }
 
-/** What a member has to know when it goes on in the place of another one. */
+/** The state that a member needs in order to replace another one. */
 export interface TakenState {
   readonly term: number
   readonly votedFor: string | null
@@ -73,8 +73,8 @@ export interface TakenState {
 }
 
 /**
- * Reads `persistent_state.json` of a Python member.
- * @throws DamagedMemberError
+ * Parses the `persistent_state.json` file of a Python member.
+ * @throws {DamagedMemberError} If the file is invalid.
  */
 export function readPythonState(text: string): TakenState {
   let state: Readonly<Record<string, unknown>>
@@ -149,7 +149,7 @@ function sha256(value: object): string {
     .digest('hex')
 }
 
-/** With a blank after each comma and colon between values. */
+/** Adds a space after each comma and colon outside of strings. */
 function spaced(text: string): string {
   let out = ''
   let copied = 0

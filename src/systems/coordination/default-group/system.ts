@@ -1,5 +1,6 @@
 /**
- * The default group: state machines of programs, on nodes of this and of the Python implementation.
+ * The default group replicates applications' state machines across nodes of this implementation and
+ * of the Python implementation.
  */
 import type { SystemDefinition } from '../../contract/index.ts'
 import { defaultGroupDoctor } from './doctor.ts'

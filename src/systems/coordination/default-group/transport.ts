@@ -1,6 +1,6 @@
 /**
- * Requests and answers of the members of the default group, in the messages of the Python
- * implementation. An answer is known by the id of its request.
+ * Carries the requests and responses of the default group's members, in the message format of the
+ * Python implementation. A response is matched to its request by id.
  */
 import { comparableNodeUrl, type Env, type LogScope } from '../../../base/index.ts'
 import type { MessageRouter } from '../../../fabric/index.ts'
@@ -29,11 +29,11 @@ export interface PythonTransportDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'random'>
   readonly nodeId: string
   readonly router: Pick<MessageRouter, 'send'>
-  /** The other members, by the normal form of their URLs. */
+  /** The normalized URLs of the other members. */
   readonly others: readonly string[]
-  /** The id of such a node. */
+  /** Returns the node id for a member's URL. */
   idOf(url: string): string
-  /** The cluster of a node; that of this one if nothing is known of it. */
+  /** Returns the cluster of a node, or this node's cluster if the node is unknown. */
   clusterOf(node: string): string
 }
 
@@ -42,29 +42,34 @@ export interface ReceivedMessage {
   readonly body: Omit<Outgoing, 'to'>
 }
 
-/** A request that waits for the answer of this member. */
+/** A received request that this member has not answered yet. */
 interface Asked {
   readonly id: string
   readonly sender: string
   readonly cluster: string | null
-  /** The neighbour that it came from. */
+  /** The neighbour through which the request arrived. */
   readonly via: string | undefined
 }
 
-/** For people: dispatch is by the payload's `kind`. */
+/** The topic is only informational. Messages are dispatched by the payload's `kind`. */
 const TOPIC = `${RAFT_TOPICS}rpc`
-/** Requests without an answer that are remembered: a leader sends one at a time. */
+/**
+ * The maximum number of unanswered requests that are remembered. A leader sends only one at a time.
+ */
 const ASKED_MAX = 1_000
 
-/** Members go by the normal form of their URLs. */
+/** Members are identified by their normalized URLs. */
 export class PythonTransport {
   readonly #deps: PythonTransportDeps
   readonly #log: LogScope
   readonly #asked = new Map<number, Asked>()
   #lastAsked = 0
-  /** Ids have the last digits of a ticket. */
+  /**
+   * The latest ticket sent. A request id contains only a ticket's low digits, so this is needed to
+   * reconstruct the full ticket.
+   */
   #lastTicket = 0
-  /** Answers to an earlier run of this node are not for this one. */
+  /** A random id for this run of the node, so that responses to an earlier run are ignored. */
   readonly #run: string
 
   constructor(deps: PythonTransportDeps) {
@@ -90,7 +95,7 @@ export class PythonTransport {
     }
   }
 
-  /** Undefined: nothing that a member can use. */
+  /** Decodes a message. Returns undefined if it is not a valid Raft message from another member. */
   receive(message: FabricMessage, scan: PayloadScan | undefined): ReceivedMessage | undefined {
     let problem = 'no valid message of a member'
     try {
@@ -145,7 +150,7 @@ export class PythonTransport {
   }
 }
 
-/** 8 digits. */
+/** Formats the low 32 bits of a number as 8 hexadecimal digits. */
 function hex(number: number): string {
   return (number % 2 ** 32).toString(16).padStart(8, '0')
 }

@@ -1,6 +1,6 @@
 /**
- * The member of a node whose program has not joined yet. It votes and stores entries, so that the
- * others do not lack it. It applies nothing, and never stands for election.
+ * The member of a node whose application has not joined yet. It votes and stores entries, so that
+ * it still counts towards the majority. It applies nothing and never stands for election.
  */
 import { Group, type GroupDeps, type GroupEvents } from '../raft/group.ts'
 import type { MemberStore, StoredMember } from '../storage/member-store.ts'
@@ -13,7 +13,7 @@ export class WaitingMember {
   readonly #group: Group<undefined>
   readonly #store: Pick<MemberStore, 'write'>
   readonly #before: StoredMember
-  /** The write that is under way, or the last one. */
+  /** The write in progress, or the last one that completed. */
   #written = Promise.resolve()
 
   constructor({ store, timing, ...deps }: WaitingMemberDeps, stored: StoredMember) {
@@ -36,14 +36,17 @@ export class WaitingMember {
     this.#group.receive(from, body)
   }
 
-  /** What is not stored yet was promised to nobody. */
+  /**
+   * Stops without a final write. That is safe because nothing is acknowledged to other members
+   * before it is stored.
+   */
   stop(): void {
     this.#group.stop()
   }
 
   /**
-   * The program takes over.
-   * @returns all that this member knows, which is stored then
+   * Stops this member so that the application's member can take over.
+   * @returns The member's complete state, after it has been stored.
    */
   async end(): Promise<StoredMember> {
     this.#group.stop()

@@ -1,6 +1,6 @@
 /**
- * What people change of the group and of what it keeps, for the record of who changed what. The
- * changes of programs are not recorded.
+ * Describes operators' changes to the group and its data for the audit log. Changes made by
+ * applications are not recorded.
  */
 import type { ChangesOf } from '../../contract/index.ts'
 import type { COORDINATION_FUNCTIONS } from './function-names.ts'

@@ -1,6 +1,6 @@
 /**
- * What the functions of the coordination group have in common: the way to the leader, and the rules
- * of `coordination_rights`.
+ * What the coordination group's functions share: access to the leader, and the rules of
+ * `coordination_rights`.
  */
 import type { Env } from '../../../base/index.ts'
 import {
@@ -15,9 +15,14 @@ import type { Rights } from './rights.ts'
 
 export const declare = declareFunction<keyof typeof COORDINATION_FUNCTIONS>
 
-/** Time between the end of a request and that of its call, so that the caller gets the answer. */
+/**
+ * A request times out this long before its call does, so that the caller still receives the reply.
+ */
 const SPARE_MS = 500
-/** How long one call may wait for a change or a lock. Clients repeat it. */
+/**
+ * The longest that one call may wait for a change or a lock. Clients repeat the call to wait
+ * longer.
+ */
 const WAIT_MS_MAX = 20_000
 
 export const text = (doc: string): ParameterInit => ({ type: 'str', doc })
@@ -28,7 +33,7 @@ export function timeoutOf(call: Call): number {
   return Math.max(0, call.remainingMs() - SPARE_MS)
 }
 
-/** How long a call may wait that asks for so many seconds. */
+/** Returns how long a call may actually wait when it asks to wait for `seconds`. */
 export function waitMsOf(call: Call, seconds: number): number {
   return Math.min(1000 * seconds, WAIT_MS_MAX, Math.max(0, timeoutOf(call) - SPARE_MS))
 }
@@ -37,13 +42,13 @@ export class FunctionContext {
   readonly ask: Ask
   readonly random: Env['random']
   /**
-   * Only programs of the own cluster change the group; where there are rules, only its
-   * administrator.
+   * The options of functions that change the group. Only applications of the same cluster may call
+   * them and, if rights are configured, only the administrator.
    */
   readonly forOperators: FunctionOptions
   readonly #rights: Rights | undefined
 
-  /** @param rights undefined: everybody may do all */
+  /** @param rights The access rules, or undefined to allow every caller everything. */
   constructor(ask: Ask, random: Env['random'], clusterId: string, rights: Rights | undefined) {
     this.ask = ask
     this.random = random
@@ -54,17 +59,20 @@ export class FunctionContext {
     }
   }
 
-  /** @throws CoordinationDeniedError */
+  /** @throws {CoordinationDeniedError} If the caller may not read `name`. */
   demandRead({ caller }: Call, name: string): void {
     this.#rights?.demand(caller, 'read', name)
   }
 
-  /** @throws CoordinationDeniedError */
+  /** @throws {CoordinationDeniedError} If the caller may not write `name`. */
   demandWrite({ caller }: Call, name: string): void {
     this.#rights?.demand(caller, 'write', name)
   }
 
-  /** False for a key below a readable prefix that has a rule of its own. */
+  /**
+   * Returns whether the caller may read a key. A key under a readable prefix can still be hidden by
+   * a more specific rule.
+   */
   isVisible({ caller }: Call, key: string): boolean {
     return this.#rights?.mayRead(caller, key) !== false
   }

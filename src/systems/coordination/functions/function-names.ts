@@ -1,6 +1,6 @@
 /**
- * Functions of a coordination group, and where commands for them run. Every node knows these, also
- * without a member.
+ * The functions of a coordination group, and where commands for each are run. Every node knows this
+ * list, even if it has no member.
  */
 import type { Whereabouts } from '../../../rpc/index.ts'
 

@@ -1,4 +1,7 @@
-/** Functions by which operators see, back up and repair the coordination group. */
+/**
+ * Returns the RPC functions with which operators inspect, back up and repair the coordination
+ * group.
+ */
 import type { Call } from '../../../rpc/index.ts'
 import { CoordinationInputError } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
@@ -107,7 +110,10 @@ function backupFunctions(context: FunctionContext): SystemFunction[] {
   ]
 }
 
-/** @throws CoordinationInputError */
+/**
+ * Checks that a value from a backup is valid JSON.
+ * @throws {CoordinationInputError} If it is not.
+ */
 function checkedText(key: string, value: string): string {
   try {
     JSON.parse(value)

@@ -1,4 +1,4 @@
-/** Shared settings as functions, so that clients in any language can use them. */
+/** Exposes the shared settings as RPC functions, so that clients in any language can use them. */
 import type { Call } from '../../../rpc/index.ts'
 import { encodeJson, RawJson } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'

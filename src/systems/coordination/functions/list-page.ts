@@ -1,12 +1,16 @@
-/** A page of the settings, also from a leader of an earlier release, which knows no pages. */
+/**
+ * Lists one page of the shared settings. This also works with a leader of an earlier release, which
+ * does not support paging.
+ */
 
 import type { KeyValue } from '../key-values/key-value-table.ts'
 import type { Ask } from '../requests/leader-client.ts'
 import type { ListPage } from '../requests/requests.ts'
 
 /**
- * @param after the last key of the page before; empty: the first page
- * @param isShown leaves out what the caller may not see. Then `next` is no such key either
+ * @param after The last key of the previous page, or an empty string for the first page.
+ * @param isShown Filters out the values that the caller may not see. The `next` cursor never
+ *   reveals a hidden key either.
  */
 export async function listPage(
   ask: Ask,

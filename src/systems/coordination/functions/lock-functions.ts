@@ -1,4 +1,4 @@
-/** Locks as functions, so that clients in any language can use them. */
+/** Exposes locks as RPC functions, so that clients in any language can use them. */
 import type { Call } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import {
@@ -84,7 +84,8 @@ function acquireFunction(context: FunctionContext): SystemFunction {
     ) => {
       context.demandWrite(call, name)
       const leaseMs = 1000 * lease
-      // A waiting program asks again before the lease of its place expires.
+      // Wait for at most half the lease, so that a waiting application asks again before it loses
+      // its place in the queue.
       const waitMs = Math.min(waitMsOf(call, wait), leaseMs / 2)
       const { connectionId, remote } = call.caller
       const who = info || (connectionId === '' ? '' : `a program at ${remote}`)

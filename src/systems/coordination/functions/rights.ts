@@ -1,13 +1,13 @@
 /**
- * Who may read and write which shared settings, and take which locks: the rules of
- * `coordination_rights`.
+ * Applies the rules of `coordination_rights`, which say who may read and write which shared
+ * settings and take which locks.
  */
 import { type NameSet, nameSet } from '../../../base/index.ts'
 import { type Caller, knownIdentity } from '../../../rpc/index.ts'
 import type { Settings } from '../../../settings/index.ts'
 import { CoordinationDeniedError } from '../../../wire/index.ts'
 
-/** By what a caller is known: the name of its token or key, and its tenant. */
+/** How a caller is identified: by the name of its token or key, and by its tenant. */
 export type Asker = Pick<Caller, 'identity' | 'isAdmin' | 'viewerTenant'>
 
 interface Rule {
@@ -17,10 +17,13 @@ interface Rule {
 }
 
 export class Rights {
-  /** The longest prefix first. */
+  /** The rules, with the longest prefix first. */
   readonly #rules: readonly Rule[]
 
-  /** @param rights those who write may also read; no readers: everybody may */
+  /**
+   * @param rights The configured rules. Writers may also read. If a rule lists no readers, every
+   *   caller may read.
+   */
   constructor(rights: Settings['coordinationRights']) {
     this.#rules = rights
       .map(({ prefix, readers, writers }) => ({
@@ -35,7 +38,7 @@ export class Rights {
     return this.#refusing(asker, 'read', name) === undefined
   }
 
-  /** @throws CoordinationDeniedError */
+  /** @throws {CoordinationDeniedError} If the caller may not access `name` in the requested way. */
   demand(asker: Asker, what: 'read' | 'write', name: string): void {
     const rule = this.#refusing(asker, what, name)
     if (rule === undefined) return
@@ -45,7 +48,7 @@ export class Rights {
     )
   }
 
-  /** Undefined: it may. */
+  /** Returns the rule that denies the access, or undefined if the access is allowed. */
   #refusing(asker: Asker, what: 'read' | 'write', name: string): Rule | undefined {
     if (asker.isAdmin) return undefined
     const rule = this.#rules.find(({ prefix }) => name.startsWith(prefix))

@@ -1,4 +1,6 @@
-/** What programs that run the node in their process reach as `node.coordination`. */
+/**
+ * The service behind `node.coordination`, for applications that run the node in their own process.
+ */
 import type { CoordinationService, Env } from '../../../base/index.ts'
 import { encodeJson } from '../../../wire/index.ts'
 import type { KeyCondition, KeyWrite } from '../key-values/key-value-table.ts'
@@ -8,7 +10,7 @@ import { listPage } from './list-page.ts'
 const TIMEOUT_MS = 10_000
 const WATCH_MS = 20_000
 
-/** @param nodeId of the node: people who ask who has a lock see it */
+/** @param nodeId Returns this node's id, which is shown to anyone who asks who holds a lock. */
 export function coordinationService(
   { random }: Pick<Env, 'random'>,
   ask: Ask,

@@ -1,63 +1,64 @@
 /**
- * Values by key, each with the revision that it was written at, and the latest changes for those
- * who watch.
+ * The key-value table. It holds each value with the revision at which it was written, and keeps the
+ * most recent changes for watchers.
  */
 import { SortedKeys } from './sorted-keys.ts'
 
 export interface KeyValue {
   readonly key: string
-  /** JSON text. */
+  /** The value, as JSON text. */
   readonly value: string
-  /** Of its last change: later is greater, whatever the key. */
+  /** The revision of the key's last change. Revisions increase across all keys. */
   readonly revision: number
 }
 
 export interface KeyChange {
   readonly key: string
-  /** JSON text; null: deleted. */
+  /** The new value as JSON text, or null if the key was deleted. */
   readonly value: string | null
   readonly revision: number
 }
 
 export interface KeyWrite {
   readonly key: string
-  /** JSON text; null: delete the key. */
+  /** The new value as JSON text, or null to delete the key. */
   readonly value: string | null
-  /** The next command sets the key again, so those who watch do not hear that it was deleted. */
+  /** Whether the next command sets the key again. If so, watchers are not told of this deletion. */
   readonly isReplaced?: boolean
 }
 
 export interface KeyCondition {
   readonly key: string
-  /** 0: there is no such key. */
+  /** The key's revision, where 0 means that the key does not exist. */
   readonly revision: number
 }
 
-/** A part of a long list. */
+/** One page of a long list. */
 export interface Page<Item> {
   readonly items: Item[]
-  /** Nothing follows. */
+  /** Whether this is the last page. */
   readonly isLast: boolean
 }
 
 const CHANGES_MAX = 10_000
-/** Characters of the changes that are kept. */
+/** The maximum total size of the retained changes, in characters. */
 const CHANGES_SIZE_MAX = 32 * 1024 * 1024
 /**
- * What an item adds to a page besides its characters: thousands of short ones take time as well.
+ * The overhead that each item adds to a page's size, because thousands of short items also take
+ * time to process.
  */
 const ITEM_SIZE = 100
-/** Characters of all keys and values. */
+/** The maximum total size of all keys and values, in characters. */
 const SIZE_MAX = 64 * 1024 * 1024
 
 export class KeyValueTable {
   readonly #values = new Map<string, KeyValue>()
   readonly #keys = new SortedKeys()
-  /** Characters of all keys and values. */
+  /** The current total size of all keys and values, in characters. */
   #size = 0
   #changes: KeyChange[] = []
   #changesSize = 0
-  /** Changes after this revision are known. */
+  /** All changes after this revision are retained. */
   #knownAfter: number
 
   constructor(values: readonly KeyValue[] = [], knownAfter = 0) {
@@ -69,7 +70,7 @@ export class KeyValueTable {
     return this.#values.size
   }
 
-  /** Characters that new keys and values may still have. */
+  /** The number of characters still available for new keys and values. */
   get room(): number {
     return SIZE_MAX - this.#size
   }
@@ -86,14 +87,14 @@ export class KeyValueTable {
     return this.#values.values()
   }
 
-  /** All whose key begins with `prefix`, in the order of their keys. */
+  /** Returns all values whose key begins with `prefix`, sorted by key. */
   list(prefix: string): KeyValue[] {
     return this.page(prefix, '', Number.POSITIVE_INFINITY).items
   }
 
   /**
-   * The values of {@link list} that follow the key `after`, until they have so many characters
-   * together. One always fits.
+   * Returns the values of {@link list} that follow the key `after`, up to a total size of
+   * `characters`. The first value is included even if it exceeds that size.
    */
   page(prefix: string, after: string, characters: number): Page<KeyValue> {
     const items: KeyValue[] = []
@@ -110,8 +111,9 @@ export class KeyValueTable {
   }
 
   /**
-   * All of the writes, or none.
-   * @returns the first condition that does not hold, or `full`
+   * Applies all of the writes, or none of them.
+   * @returns The first key whose condition fails, with its actual revision; `full` if there is no
+   *   room; or undefined on success.
    */
   write(
     conditions: readonly KeyCondition[],
@@ -136,16 +138,16 @@ export class KeyValueTable {
       this.#changes.push(change)
       this.#changesSize += sizeOf(change)
     }
-    // In one piece, so that each change costs the same on average.
+    // Old changes are discarded in bulk, so that the amortized cost of each change is constant.
     if (this.#changes.length > 2 * CHANGES_MAX || this.#changesSize > 2 * CHANGES_SIZE_MAX)
       this.#forgetChanges()
     return undefined
   }
 
   /**
-   * Those of keys that begin with `prefix`, until they have so many characters together. Changes of
-   * one write are never parted.
-   * @returns undefined: some of them are not kept any more
+   * Returns the changes after `revision` to keys that begin with `prefix`, up to a total size of
+   * about `characters`. The changes of one write are never split across pages.
+   * @returns The page, or undefined if some of these changes are no longer retained.
    */
   changesAfter(revision: number, prefix: string, characters: number): Page<KeyChange> | undefined {
     if (revision < this.#knownAfter) return undefined

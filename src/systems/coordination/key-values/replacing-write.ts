@@ -1,23 +1,24 @@
 /**
- * Changes of values in a group that is full. The limit counts what a write adds, and not what it
- * replaces. That rule can not change: members of earlier releases, and logs that are read again,
- * must come to the same values. So the old values are deleted by a command before, in the same
- * entry.
+ * Replaces values when the table is full. The size limit counts what a write adds but not what it
+ * replaces. That rule cannot be changed, because members of earlier releases and replayed logs must
+ * arrive at the same values. So the old values are first deleted by a separate command in the same
+ * log entry.
  */
 import type { Command, CommandTo } from '../state-machine.ts'
 import { type KeyValueTable, type KeyWrite, sizeOf } from './key-value-table.ts'
 
 type Write = CommandTo<'write'>
 
-/** Under which the outcome of the second command is known. */
+/** Returns the id under which the outcome of the second command is recorded. */
 export function valuesId(id: string): string {
   return `${id}/values`
 }
 
 /**
- * @param pending commands of the log that are not applied yet
- * @returns two commands, of which both succeed or both change nothing; `later`: when what is
- *   pending was applied; undefined: there is no room
+ * Splits a write into one command that deletes the old values and one that writes the new values.
+ * @param pending The commands in the log that have not been applied yet.
+ * @returns Two commands that either both succeed or both change nothing; `later` if the caller
+ *   should retry once the pending commands have been applied; or undefined if there is no room.
  */
 export function replacingWrite(
   { expected, id, writes }: Omit<Write, 'op'>,
@@ -48,7 +49,8 @@ export function replacingWrite(
     {
       op: 'write',
       id: valuesId(id),
-      // Where the first one was refused, its keys are still there, and so this one is, too.
+      // If the first command was refused, its keys still exist, so these conditions make this one
+      // fail too.
       expected: [
         ...expected.filter(({ key }) => !present.some((write) => write.key === key)),
         ...present.map(({ key }) => ({ key, revision: 0 })),

@@ -1,14 +1,14 @@
 /**
- * Keys in order, so that a page of them costs what it returns and not a sort of all. They are in
- * chunks: a new key moves those of its own chunk only.
+ * Keeps keys sorted, so that the cost of a page depends on its size and needs no sort of all keys.
+ * The keys are stored in chunks, so an insertion shifts only the keys of one chunk.
  */
 const CHUNK_MAX = 512
 
 export class SortedKeys {
-  /** None is empty, and each ends before the next one begins. */
+  /** No chunk is empty, and all keys of a chunk sort before those of the next. */
   readonly #chunks: string[][] = []
 
-  /** @param key that is not there yet */
+  /** @param key A key that is not yet present. */
   add(key: string): void {
     const place = Math.max(0, this.#chunkOf(key))
     const chunk = this.#chunks[place]
@@ -20,7 +20,8 @@ export class SortedKeys {
     if (chunk.length < CHUNK_MAX) {
       chunk.splice(at, 0, key)
     } else if (at === chunk.length) {
-      // Keys that come in order, as from a snapshot, leave full chunks behind.
+      // Start a new chunk instead of splitting, so that keys added in order (as from a snapshot)
+      // produce full chunks.
       this.#chunks.splice(place + 1, 0, [key])
     } else {
       chunk.splice(at, 0, key)
@@ -38,7 +39,7 @@ export class SortedKeys {
     if (chunk.length === 0) this.#chunks.splice(place, 1)
   }
 
-  /** In order, those from `start` on. */
+  /** Iterates in order over the keys that are not less than `start`. */
   *from(start: string): Generator<string, void, undefined> {
     let place = Math.max(0, this.#chunkOf(start))
     let at = firstFrom(this.#chunks[place] ?? [], start)
@@ -49,7 +50,10 @@ export class SortedKeys {
     }
   }
 
-  /** The chunk where a key is, or belongs; -1: before all others. */
+  /**
+   * Returns the index of the chunk that contains a key or should contain it, or -1 if the key sorts
+   * before all chunks.
+   */
   #chunkOf(key: string): number {
     let low = 0
     let high = this.#chunks.length
@@ -62,7 +66,7 @@ export class SortedKeys {
   }
 }
 
-/** The place of the first key that is not less than `key`. */
+/** Returns the index of the first key that is not less than `key`. */
 function firstFrom(keys: readonly string[], key: string): number {
   let low = 0
   let high = keys.length

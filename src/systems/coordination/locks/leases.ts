@@ -1,9 +1,9 @@
 /**
- * Leases of locks: how long each holder, and each program that waits for a lock, may be silent
- * before it loses its place.
+ * The leases of locks. A lease is how long a holder, or an application waiting for a lock, may go
+ * without renewing before it loses its place.
  *
- * Only the leader measures them, with its monotonic clock. A new leader begins every lease again,
- * so one may last longer than agreed, and never shorter.
+ * Only the leader measures leases, using its monotonic clock. A new leader restarts every lease, so
+ * a lease may last longer than requested but never shorter.
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../../base/index.ts'
 import type { Lock, LockPlace } from './locks.ts'
@@ -11,12 +11,15 @@ import type { Lock, LockPlace } from './locks.ts'
 interface Lease {
   readonly name: string
   readonly place: LockPlace
-  /** It can not be renewed any more. The log will release the place. */
+  /**
+   * Whether the lease has expired. It can then no longer be renewed, and a log entry will release
+   * the place.
+   */
   readonly isExpired: boolean
   deadline: DeadlineHandle<Lease>
 }
 
-/** One place of one lock. */
+/** Returns a unique key for one holder's place in one lock. */
 export function placeKey(name: string, holder: string): string {
   return `${name.length} ${name} ${holder}`
 }
@@ -28,8 +31,8 @@ export class Leases {
   #deadlines: DeadlineQueue<Lease> | undefined
 
   /**
-   * @param onExpired releases the place. It is called again after another `leaseMs`, until the
-   *   place is gone
+   * @param onExpired Releases the place. It is called again every `leaseMs` until the place has
+   *   been released.
    */
   constructor(
     env: Pick<Env, 'clock' | 'timers'>,
@@ -40,8 +43,8 @@ export class Leases {
   }
 
   /**
-   * Begins a lease for every place.
-   * @param locks none: this member does not lead
+   * Starts a new lease for every place.
+   * @param locks All locks, or an empty list if this member is not the leader.
    */
   restart(locks: Iterable<Lock>): void {
     this.#deadlines?.close()
@@ -54,9 +57,9 @@ export class Leases {
   }
 
   /**
-   * Called when the log has changed a place. A holder that was just granted the lock gets the full
-   * time.
-   * @param place undefined: it is released
+   * Called when a log entry has changed a place. A holder that has just been granted the lock gets
+   * a full lease.
+   * @param place The new state of the place, or undefined if it was released.
    */
   update(name: string, holder: string, place: LockPlace | undefined): void {
     const known = this.#leases.get(placeKey(name, holder))
@@ -70,7 +73,10 @@ export class Leases {
     }
   }
 
-  /** @returns false: the lease has expired, or there is none */
+  /**
+   * Restarts a lease.
+   * @returns False if the lease has expired or does not exist.
+   */
   renew(name: string, holder: string): boolean {
     const lease = this.#leases.get(placeKey(name, holder))
     if (lease === undefined || lease.isExpired) return false
@@ -89,7 +95,7 @@ export class Leases {
   }
 
   #expire({ name, place }: Lease): void {
-    // The release may fail to commit, so it is due again after the same time.
+    // The release may fail to commit, so schedule another attempt after the same time.
     this.#begin(name, place, true)
     this.#onExpired(name, place.holder)
   }

@@ -1,31 +1,35 @@
 /**
- * Locks as the log knows them: who holds each, and who waits in which order. Nothing here reads a
- * clock. The leader counts the time of each holder, and proposes to end what is over.
+ * The replicated state of locks: who holds each lock, and who is waiting in which order. Nothing
+ * here reads a clock. The leader measures each lease and proposes a release when it expires.
  */
 
 export interface LockPlace {
-  /** Who: one word a program and lock, made by its client. */
+  /**
+   * The holder's id, a single word that the client generates for each combination of application
+   * and lock.
+   */
   readonly holder: string
-  /** For people: which program and node. */
+  /** A human-readable description of the application and its node. */
   readonly info: string
   readonly leaseMs: number
   /**
-   * Rises with every grant of any lock. Whatever the lock protects can refuse a smaller one than it
-   * has seen. 0: it waits.
+   * The fencing token, or 0 while the holder is still waiting. It increases with every grant of any
+   * lock, so the protected resource can reject a token lower than one it has already seen.
    */
   readonly token: number
 }
 
 export interface Lock {
   readonly name: string
-  /** How many may hold it at once. */
+  /** How many holders may hold the lock at the same time. */
   readonly holders: number
-  /** Holders first, then those who wait, in order. */
+  /** The current holders, followed by the waiters in order. */
   readonly places: readonly LockPlace[]
 }
 
 /**
- * By holder, in the order of asking. Places are granted in this order too, so holders come first.
+ * The places by holder, in order of request. The lock is granted in the same order, so current
+ * holders come first.
  */
 type Places = Map<string, LockPlace>
 
@@ -34,14 +38,14 @@ interface KeptLock {
   readonly places: Places
 }
 
-/** Of one lock. */
+/** The maximum number of holders and waiters for one lock. */
 const PLACES_MAX = 10_000
-/** Of all locks. */
+/** The maximum number of holders and waiters across all locks. */
 const ALL_PLACES_MAX = 100_000
 
 export class Locks {
   readonly #locks = new Map<string, KeptLock>()
-  /** Of all locks. */
+  /** The current number of places across all locks. */
   #count = 0
 
   constructor(locks: readonly Lock[] = []) {
@@ -68,7 +72,8 @@ export class Locks {
   }
 
   /**
-   * Grants the lock, or puts its holder at the end of those who wait. Asking again changes nothing.
+   * Grants the lock, or adds the requester to the end of the queue. A repeated request changes
+   * nothing.
    */
   acquire(
     name: string,
@@ -88,8 +93,9 @@ export class Locks {
   }
 
   /**
-   * @returns undefined: it neither held it nor waited. Otherwise who got the lock by that, if
-   *   anybody
+   * Releases a lock, or gives up a place in its queue.
+   * @returns Undefined if the holder neither held the lock nor was waiting. Otherwise `next` names
+   *   the waiter that was granted the lock as a result, if any.
    */
   release(name: string, holder: string, revision: number): { readonly next?: string } | undefined {
     const lock = this.#locks.get(name)

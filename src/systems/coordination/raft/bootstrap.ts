@@ -1,13 +1,13 @@
 /**
- * Bootstrap of the coordination group, which happens once. The node that the setting names first
- * asks all others whether their storage is empty. If so, it sends them the list of members. It
- * becomes a candidate when all have stored the list. No other node begins a group, so there are
- * never two.
+ * Bootstraps the coordination group, which happens only once. The first node in
+ * `coordination_members` asks all others whether their storage is empty. If it is, that node sends
+ * them the list of members, and becomes a candidate once all have stored the list. No other node
+ * starts a group, so there can never be two.
  */
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { FoundingMessage, Members } from './messages.ts'
 
-/** The id of a member: its node, and which storage it has. */
+/** Builds a member id from the node's URL and an id for its storage. */
 export function memberId(node: string, storage: string): string {
   return `${node}#${storage}`
 }
@@ -19,14 +19,14 @@ export function nodeOf(member: string): string {
 export interface BootstrapDeps {
   readonly env: Env
   readonly id: string
-  /** As the setting has them: the first one begins the group. */
+  /** The nodes in the order of `coordination_members`. The first one starts the group. */
   readonly nodes: readonly string[]
-  /** Whether this member has taken part in a group. */
+  /** Returns whether this member has ever taken part in a group. */
   readonly isUsed: () => boolean
   send(node: string, message: FoundingMessage): void
-  /** Stores the members with which the group begins. */
+  /** Stores the group's initial membership. */
   found(members: Members): Promise<void>
-  /** Called on the first node when all members have stored that. */
+  /** Called on the first node once all members have stored the initial membership. */
   begin(): void
 }
 
@@ -37,13 +37,13 @@ export class Bootstrap {
   readonly #log: LogScope
   readonly #self: string
   readonly #others: readonly string[]
-  /** Ids of the other members, by their nodes. */
+  /** The ids of the other members, by node. */
   readonly #members = new Map<string, string>()
-  /** Why a node can not be in the group. */
+  /** The reason why each ineligible node cannot join the group. */
   readonly #problems = new Map<string, string>()
   /** Nodes that have stored the list of members. */
   readonly #ready = new Set<string>()
-  /** The list, once all nodes have answered. */
+  /** The list of members, which is set once all nodes have answered. */
   #voters: readonly string[] | undefined
   #cancel: Cancel = () => {}
 
@@ -64,13 +64,19 @@ export class Bootstrap {
     this.#cancel()
   }
 
-  /** Nodes that did not answer yet, or can not be in the group. Only the first node knows. */
+  /**
+   * Returns the nodes that have not answered yet or cannot join the group. The list is empty except
+   * on the first node.
+   */
   missing(): readonly string[] {
     if (!this.#isFirst || this.#deps.isUsed()) return []
     return this.#others.filter((node) => !this.#members.has(node) || this.#problems.has(node))
   }
 
-  /** Why the group does not begin; undefined: nothing is known against it, or it has begun. */
+  /**
+   * Returns why the group is not starting, or undefined if no obstacle is known or it has already
+   * started.
+   */
   problem(): string | undefined {
     if (this.#deps.isUsed()) return undefined
     if (this.#isFirst) return this.#problems.values().next().value
@@ -101,7 +107,7 @@ export class Bootstrap {
     return this.#self === this.#deps.nodes[0]
   }
 
-  /** Repeats what has no answer yet. */
+  /** Sends the current bootstrap request again to the nodes that may still need it. */
   #ask(): void {
     if (this.#deps.isUsed()) return this.#cancel()
     for (const node of this.#others) {
@@ -131,8 +137,8 @@ export class Bootstrap {
     const { nodes } = this.#deps
     if (!isEmpty)
       return `${node} belongs to one already, and the storage of this node is empty: run mpreg raft replace ${this.#self}`
-    // Different lists could make two groups, and each would grant the same lock. Earlier releases
-    // do not send theirs.
+    // Different member lists could create two groups that both grant the same lock. Earlier
+    // releases do not send their list.
     if (
       there === undefined ||
       (there.length === nodes.length && nodes.every((url) => there.includes(url)))

@@ -1,6 +1,6 @@
 /**
- * What the members of any group count, as metrics under the names that the Python implementation
- * gives to them.
+ * Exposes the counters of any Raft group's member as metrics, under the names that the Python
+ * implementation uses.
  */
 import { counter, gauge, type Metric, metricTable } from '../../../telemetry/index.ts'
 import type { RaftCounts } from './counts.ts'
@@ -27,7 +27,7 @@ const AVERAGES = {
   average_command_commit_latency_ms: 'Until a majority had stored a command.',
 } as const satisfies Partial<Record<keyof RaftCounts, string>>
 
-/** @param prefix of their names */
+/** @param prefix The prefix of the metric names. */
 export function countMetrics<Source>(
   prefix: string,
   read: (source: Source) => Omit<RaftCounts, 'sample'> | undefined,

@@ -1,25 +1,22 @@
-/**
- * What a member has done and seen since it started, under the names that the Python implementation
- * gives to it.
- */
+/** A member's counters since it started, under the names that the Python implementation uses. */
 export class RaftCounts {
   elections_started = 0
   elections_won = 0
   elections_lost = 0
-  /** Times that others asked for its vote. */
+  /** The number of times that other members requested this member's vote. */
   votes_requested = 0
   votes_granted = 0
-  /** As the leader: those that were answered. */
+  /** The number of requests sent as leader that were answered. */
   append_entries_sent = 0
   append_entries_received = 0
   append_entries_success = 0
   append_entries_failure = 0
-  /** Entries that it took from a leader. */
+  /** The number of entries received from a leader. */
   log_entries_replicated = 0
   commands_applied = 0
   snapshots_created = 0
   snapshots_installed = 0
-  /** Averages: each new value counts for a tenth. */
+  /** Exponential moving averages, in which each new sample has a weight of one tenth. */
   average_election_duration_ms = 0
   average_log_replication_latency_ms = 0
   average_command_commit_latency_ms = 0

@@ -1,6 +1,6 @@
-/** How a group came to the leader it has. */
+/** A step in the election of a group's leader. */
 export type ElectionEvent =
   | { readonly type: 'campaign' }
-  /** `votes`: with the own one. */
+  /** `votes` includes the member's own vote. */
   | { readonly type: 'lost' | 'won'; readonly votes: number }
   | { readonly type: 'followed'; readonly was: 'candidate' | 'leader' }

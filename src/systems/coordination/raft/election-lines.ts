@@ -1,6 +1,6 @@
 /**
- * Lines of MPREG_DEBUG_RAFT, in the format of the Python implementation: why a group has the leader
- * it has.
+ * Writes the MPREG_DEBUG_RAFT lines that show how a group's leader was elected, in the format of
+ * the Python implementation.
  */
 import type { Env } from '../../../base/index.ts'
 import { type Diagnostics, fixed, flag, seconds, word } from '../../../telemetry/index.ts'
@@ -79,7 +79,9 @@ export class ElectionLines {
       this.#diagnostics.line('raft', `[DIAG_RAFT] node=${word(id)} action=${action}`)
   }
 
-  /** Unix seconds; 0: never. */
+  /**
+   * Formats the time of the last contact with a leader as Unix seconds, or as 0 if there was none.
+   */
   #leaderContactAt({ leaderContactMs: atMs }: Member, nowMs: number): string {
     const isKnown = atMs !== Number.NEGATIVE_INFINITY
     return fixed(isKnown ? this.#clock.wall() - (nowMs - atMs) / 1000 : 0, 6)

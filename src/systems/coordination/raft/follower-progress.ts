@@ -1,4 +1,4 @@
-/** What a leader knows of one follower, and what it sends next. */
+/** Tracks what a leader knows about one follower, and decides what to send it next. */
 import type { Position, RaftLog } from './log.ts'
 import type { AppendAnswer, AppendRequest, Outgoing, Snapshot, SnapshotAnswer } from './messages.ts'
 import type { Timing } from './timing.ts'
@@ -7,23 +7,23 @@ interface OpenRequest {
   readonly requestId: number
   readonly sentMs: number
   readonly dueMs: number
-  /** Before the entries that were sent. */
+  /** The index just before the entries that were sent. */
   readonly prevIndex: number
   readonly entries: number
 }
 
 /**
- * Characters of entries in one message: nodes refuse long ones, and close a link on which too much
- * waits.
+ * The maximum total size of the entries in one message, in characters. Nodes refuse long messages,
+ * and close a link whose backlog is too large.
  */
 const ENTRIES_SIZE = 256 * 1024
 
-/** A snapshot on its way, part by part. */
+/** A snapshot that is being sent in parts. */
 interface Transfer {
   readonly from: Snapshot
-  /** Characters that the follower has. */
+  /** The number of characters that the follower has acknowledged. */
   offset: number
-  /** The same once it has answered. */
+  /** What `offset` will be once the follower has acknowledged the current part. */
   sent: number
 }
 
@@ -33,28 +33,34 @@ export interface SendingLeader {
   readonly timing: Timing
   readonly commitIndex: number
   /**
-   * Covers what the log has given up, and more than a follower has. Undefined: there is none yet.
+   * Returns a snapshot that covers the compacted part of the log and extends beyond `index`, or
+   * undefined if there is none yet.
    */
   snapshotAfter(index: number): Snapshot | undefined
-  /** False: members never change, and messages do not name them. */
+  /**
+   * Whether messages include the membership. It is false for groups whose membership never changes.
+   */
   readonly namesMembers: boolean
   nextRequestId(): number
 }
 
 export class FollowerProgress {
   readonly id: string
-  /** The last entry that it is known to have stored. */
+  /** The index of the last entry that the follower is known to have stored. */
   matchIndex = 0
-  /** Its last answer in this term, in ms. */
+  /** When the follower last responded in this term, in milliseconds. */
   lastContactMs: number
   /**
-   * The latest of its requests that was answered: whatever its answer was, the leader led when the
-   * request was sent.
+   * The id of the latest request that the follower answered. Whatever the answer was, it shows that
+   * this leader was still the leader when the request was sent.
    */
   lastAnsweredId = 0
-  /** The next entry it gets. */
+  /** The index of the next entry to send. */
   #nextIndex: number
-  /** Where its log ends is known, so that it can be sent more before it has answered. */
+  /**
+   * Whether the end of the follower's log is known, so that further requests can be pipelined
+   * without waiting for answers.
+   */
   #isReplicating = false
   #inflight: OpenRequest[] = []
   #sentMs = Number.NEGATIVE_INFINITY
@@ -62,10 +68,14 @@ export class FollowerProgress {
   #lastRequestId = 0
   #sentCommit = 0
   #snapshot: Transfer | undefined
-  /** Its state goes up to here by a snapshot of which it has not said that entries can follow. */
+  /**
+   * The last index of a snapshot that the follower received without confirming that entries can
+   * follow it.
+   */
   #restoredIndex = 0
   /**
-   * What was committed when it last had all, and when that was: it is behind until it has as much.
+   * The commit index that the follower must reach to count as caught up, and when that target was
+   * set. A new target is set once the follower has reached the previous one.
    */
   #goal: { readonly index: number; readonly sinceMs: number }
 
@@ -76,35 +86,40 @@ export class FollowerProgress {
     this.#goal = { index: lastIndex, sinceMs: nowMs }
   }
 
-  /** How far its state can be. */
+  /**
+   * The highest index that the follower's state may have reached, through entries or a snapshot.
+   */
   get reachedIndex(): number {
     return Math.max(this.matchIndex, this.#restoredIndex)
   }
 
-  /** How long it has not had what was committed at their begin; 0: it has all. */
+  /**
+   * Returns how long the follower has been short of its catch-up target, or 0 if it has reached it.
+   */
   lagMs(nowMs: number): number {
     return this.reachedIndex >= this.#goal.index ? 0 : nowMs - this.#goal.sinceMs
   }
 
   /**
-   * It has lost its log, and needs entries that this leader does not have: it gets the state as a
-   * whole.
+   * Returns whether the follower has lost its log and needs entries that this leader no longer has,
+   * so that it must receive snapshots.
    */
   isWithoutLog({ base }: RaftLog): boolean {
     return this.#restoredIndex > 0 && this.#nextIndex <= base.index
   }
 
   /**
-   * An answer can come so late that it is one to an earlier leader, even if that was the same
-   * member.
+   * Returns whether a request was sent during this leadership. A late answer may belong to an
+   * earlier leader, even if that was the same member.
    */
   wasSent(requestId: number): boolean {
     return requestId >= this.#firstRequestId && requestId <= this.#lastRequestId
   }
 
   /**
-   * All that can be sent now.
-   * @param neededRequestId a request as late as this has to be answered; 0: none
+   * Appends to `out` all requests that can be sent to the follower now.
+   * @param neededRequestId If not 0, the follower must be sent a request with at least this id,
+   *   because a read is waiting for the answer.
    */
   replicate(nowMs: number, leader: SendingLeader, neededRequestId: number, out: Outgoing[]): void {
     this.#expireRequests(nowMs)
@@ -120,7 +135,7 @@ export class FollowerProgress {
       return
     }
     if (needsSnapshot) {
-      // Until there is one, it gets heartbeats that fit any log.
+      // Until a snapshot is available, send heartbeats that match any log.
       this.#nextIndex = 1
     } else {
       const window = this.#inflightMax(leader)
@@ -132,13 +147,17 @@ export class FollowerProgress {
       this.#send(nowMs, leader, 0, out)
   }
 
-  /** When `replicate` has something to do although nothing happens. */
+  /** Returns when `replicate` must run next if nothing else happens. */
   wakeMs(leader: SendingLeader): number {
     const givenUpMs = this.#inflight[0]?.dueMs ?? Number.POSITIVE_INFINITY
     return this.#mustAnswer(leader) ? givenUpMs : Math.min(this.#heartbeatDueMs(leader), givenUpMs)
   }
 
-  /** @returns when the entries that are stored now were sent; undefined: none were */
+  /**
+   * Handles the answer to an AppendEntries request.
+   * @returns When the newly acknowledged entries were sent, or undefined if the answer acknowledges
+   *   none.
+   */
   handleAppendAnswer(
     requestId: number,
     { conflictIndex, conflictTerm, success }: AppendAnswer,
@@ -152,7 +171,7 @@ export class FollowerProgress {
       this.#isReplicating = true
       return open.entries > 0 ? open.sentMs : undefined
     }
-    // A later request was answered already: this answer came late, and says nothing new.
+    // A later request has already been answered, so this refusal is stale.
     if (requestId < this.lastAnsweredId) return undefined
     const next = nextAfterConflict(
       { index: conflictIndex, term: conflictTerm },
@@ -160,8 +179,8 @@ export class FollowerProgress {
       log,
     )
     this.#nextIndex = Math.max(1, Math.min(next, open.prevIndex))
-    // A refusal that overtook an earlier answer: what that one said is found out again. Members of
-    // the Python implementation can lose entries, too.
+    // `matchIndex` may go down. If this refusal overtook an earlier answer, that answer's progress
+    // is rediscovered. Python members can also really lose entries.
     this.matchIndex = Math.min(this.matchIndex, this.#nextIndex - 1)
     this.#isReplicating = false
     this.#inflight = []
@@ -176,12 +195,16 @@ export class FollowerProgress {
     this.#snapshot = undefined
     if (success === false) return
     this.#nextIndex = from.index + 1
-    // Whoever does not say whether it has the snapshot shows it by its next answer.
+    // If the follower does not report whether it installed the snapshot, its next answer will show
+    // it.
     if (success === true) this.matchIndex = Math.max(this.matchIndex, from.index)
     else this.#restoredIndex = from.index
   }
 
-  /** It hears of commits soon, but not by a message for each: the next entries bring them too. */
+  /**
+   * Returns when the next heartbeat is due. A new commit index makes it due sooner, but does not
+   * get a message of its own, because the next entries carry it too.
+   */
   #heartbeatDueMs({ commitIndex, timing }: SendingLeader): number {
     const isBehind = Math.min(commitIndex, this.matchIndex) > this.#sentCommit
     return this.#sentMs + (isBehind ? timing.heartbeatMs / 4 : timing.heartbeatMs)
@@ -191,7 +214,7 @@ export class FollowerProgress {
     return this.#isReplicating ? timing.inflightMax : 1
   }
 
-  /** Nothing more is sent before an answer, or until the open request counts as lost. */
+  /** Returns whether sending must pause until an answer arrives or the open request times out. */
   #mustAnswer(leader: SendingLeader): boolean {
     if (this.#inflight.length === 0) return false
     return (
@@ -216,8 +239,8 @@ export class FollowerProgress {
       prevLogIndex,
       prevLogTerm: log.termAt(prevLogIndex) ?? 0,
       entries: count === 0 ? [] : log.from(this.#nextIndex, count),
-      // What follows these entries there may be different, and members of the Python implementation
-      // commit it without a look.
+      // Limit the commit index to the entries sent. The follower's later entries may differ from
+      // the leader's, and Python members would commit them without checking.
       leaderCommit: Math.min(commitIndex, prevLogIndex + count),
       confirmedIndex: this.matchIndex,
     }
@@ -273,24 +296,27 @@ export class FollowerProgress {
     return this.#inflight.splice(place, 1)[0]
   }
 
-  /** What was not answered in time was lost, and so may be all that was sent after it. */
+  /**
+   * Treats a request that was not answered in time as lost, along with everything sent after it.
+   */
   #expireRequests(nowMs: number): void {
     const [first] = this.#inflight
     if (first === undefined || first.dueMs > nowMs) return
     this.#inflight = []
     this.#isReplicating = false
-    // A part of a snapshot is sent again: a long one would never arrive if each loss began it anew.
+    // During a snapshot only the lost part is resent. A long snapshot would never arrive if each
+    // loss restarted it.
     if (this.#snapshot === undefined)
       this.#nextIndex = Math.min(this.#nextIndex, first.prevIndex + 1)
   }
 }
 
 /**
- * Where to go on after a follower has refused entries, by what it said of the place where the logs
- * differ.
+ * Returns the index to continue from after a follower has refused entries, using its hint about
+ * where the logs diverge.
  */
 function nextAfterConflict({ index, term }: Position, refused: number, log: RaftLog): number {
-  // A member of the Python implementation, whose log is empty: also after a snapshot.
+  // The follower is a Python member whose log is empty, which is also the case after a snapshot.
   if (index === 0) return 1
   if (index < 0) return refused
   if (term > 0) {

@@ -1,6 +1,6 @@
 /**
- * Runs a member: gives it time and messages, stores and sends what it says, applies what is
- * committed, and answers those who wait for it.
+ * Drives a Raft member. It feeds the member time and messages, stores and sends its output, applies
+ * committed entries, and resolves the callers that are waiting for them.
  */
 import type { LogScope } from '../../../base/index.ts'
 import { type Cancel, type DeadlineHandle, DeadlineQueue, type Env } from '../../../base/index.ts'
@@ -15,9 +15,9 @@ import type { Timing } from './timing.ts'
 
 export interface StateMachine<Result> {
   apply(command: string, index: number): Result
-  /** Undefined: not now. */
+  /** Serializes the state. Returns undefined if no snapshot can be taken at the moment. */
   save(): string | undefined
-  /** Undefined: from the beginning. */
+  /** Replaces the state with a snapshot, or with the initial state if `state` is undefined. */
   restore(state: string | undefined): void
 }
 
@@ -31,22 +31,28 @@ export interface GroupDeps<Result> {
 
 /** What a group reports to its owner. */
 export interface GroupEvents {
-  /** After entries were applied, or the leader changed. */
+  /** Called after entries were applied or the leader changed. */
   readonly changed: () => void
-  /** The member can not go on: its storage fails, or others broke the protocol. */
+  /**
+   * Called when the member cannot continue, because its storage failed or another member violated
+   * the protocol.
+   */
   readonly ended: (cause: unknown) => void
   /**
-   * Members of the Python implementation may be in the group. What they do against the protocol is
-   * refused and reported here, and the member goes on.
+   * Set this if the group may contain Python members. A message that violates the protocol is then
+   * refused and reported to this callback, and the member continues.
    */
   readonly refused?: (cause: Error) => void
   readonly observe?: (event: ElectionEvent, nowMs: number) => void
 }
 
 interface Waiter<Result> {
-  /** What has to be applied. */
+  /** The log index that must be applied before the waiter is resolved. */
   readonly index: number
-  /** Of the entry; undefined: a read, which any entry there serves. */
+  /**
+   * The term of the proposed entry. It is undefined for a read, which is satisfied by any entry at
+   * that index.
+   */
   readonly term: number | undefined
   readonly sinceMs: number
   readonly resolve: (result: Result | undefined) => void
@@ -54,16 +60,16 @@ interface Waiter<Result> {
   deadline?: DeadlineHandle<Waiter<Result>>
 }
 
-/** A timer that is as late as this had to wait for something that computes. */
+/** A timer that fires at least this late was delayed by a blocked event loop. */
 const LATE_MS = 20
-/** Entries that are applied before a snapshot takes their place. */
+/** A snapshot replaces the log after this many entries have been applied. */
 const SNAPSHOT_EVERY = 20_000
-/** Characters of those entries. */
+/** A snapshot is also taken once the applied entries reach this total size, in characters. */
 const SNAPSHOT_EVERY_SIZE = 64 * 1024 * 1024
 
 /**
- * Between two snapshots for followers that can not go on with entries: the program stands still
- * while it writes one.
+ * The minimum interval between snapshots taken for followers that cannot catch up from the log. The
+ * application is blocked while it writes one.
  */
 const OFFERS_APART_MS = 1_000
 
@@ -73,30 +79,30 @@ export class Group<Result> {
   readonly #deps: GroupDeps<Result> & GroupEvents
   readonly #log: LogScope
   readonly #deadlines: DeadlineQueue<Waiter<Result>>
-  /** By the index of their entry. */
+  /** The pending writes, by the index of their entry. */
   readonly #writes = new Map<number, Waiter<Result>>()
-  /** Not confirmed yet, by their number. */
+  /** The reads for which leadership has not been confirmed yet, by read number. */
   readonly #reads = new Map<number, Waiter<Result>>()
-  /** Confirmed, and waiting for entries to be applied. */
+  /** The confirmed reads that are waiting for entries to be applied. */
   #confirmed: Waiter<Result>[] = []
   #nextRead = 1
-  /** Where the last snapshot was made, or could not be. */
+  /** The index at which the last snapshot was taken or attempted. */
   #savedIndex: number
-  /** Characters that were applied since the last snapshot. */
+  /** The total size of the commands applied since the last snapshot, in characters. */
   #appliedSize = 0
   #nextOfferMs = Number.NEGATIVE_INFINITY
   #isPumping = false
   #isWriting = false
   #isEnded = false
   #cancelWake: Cancel = () => {}
-  /** When the member has something to do although nothing happens. */
+  /** When the member next has work to do if no message arrives. */
   #wakeMs = Number.POSITIVE_INFINITY
   /**
-   * When the timer ends. That may be earlier: most messages only put off what is due, and a timer
-   * for each would cost more than one that ends in vain.
+   * When the timer fires, which may be earlier than `#wakeMs`. Most messages only postpone the next
+   * deadline, and resetting the timer for each would cost more than an occasional needless wake-up.
    */
   #timerMs = Number.POSITIVE_INFINITY
-  /** The time for which it was to wake has come. */
+  /** Whether the timer has fired for the wake-up time. */
   #isDue = false
   #leader: string | null = null
 
@@ -127,8 +133,8 @@ export class Group<Result> {
   }
 
   /**
-   * From now on it takes part in elections.
-   * @param isFirst it begins with one
+   * Starts the member, which then takes part in elections.
+   * @param isFirst Whether it starts an election immediately.
    */
   start(isFirst: boolean): void {
     this.member.start(this.#now, isFirst)
@@ -149,8 +155,8 @@ export class Group<Result> {
   }
 
   /**
-   * Resolves with what the command has led to.
-   * @throws NotLeaderError, OutcomeUnknownError (by way of the promise)
+   * Proposes a command, and resolves with the result of applying it. Rejects with `NotLeaderError`
+   * or `OutcomeUnknownError`.
    */
   submit(command: string, requestId: string, timeoutMs: number): Promise<Result> {
     const entry: NewEntry = {
@@ -167,8 +173,8 @@ export class Group<Result> {
   }
 
   /**
-   * Resolves when the state machine has all that was committed before the call, and this member
-   * still leads.
+   * Resolves once the state machine has applied everything that was committed before the call, and
+   * this member has been confirmed as still the leader.
    */
   readBarrier(timeoutMs: number): Promise<unknown> {
     const number = this.#nextRead++
@@ -223,7 +229,7 @@ export class Group<Result> {
     return this.#deps.env.clock.monotonic()
   }
 
-  /** Once for all that happens in this turn. */
+  /** Schedules one `#pump` for everything that happens in the current turn of the event loop. */
   #pumpSoon(): void {
     if (this.#isPumping || this.#isEnded) return
     this.#isPumping = true
@@ -240,8 +246,8 @@ export class Group<Result> {
 
   #pump(): void {
     const { member } = this
-    // What is due waits for the timer: before it, all is read that has arrived while this process
-    // was busy.
+    // Deadlines take effect only once the timer has fired, so that messages that arrived while this
+    // process was busy are read first.
     member.tick(this.#isDue ? this.#now : Math.min(this.#now, this.#wakeMs - 1))
     this.#isDue = false
     for (const message of member.takeMessages()) this.#deps.send(message)
@@ -321,7 +327,7 @@ export class Group<Result> {
     this.#pumpSoon()
   }
 
-  /** All that is applied now; undefined: it can not be written. */
+  /** Takes a snapshot of everything applied so far. Returns undefined if that is not possible. */
   #saved(): Snapshot | undefined {
     const { appliedIndex: index, member } = this
     const term = member.log.termAt(index)
@@ -330,7 +336,10 @@ export class Group<Result> {
     return { index, term, members: member.membersAt(index), state }
   }
 
-  /** One write at a time: all that comes meanwhile is in the next one. */
+  /**
+   * Persists the member's changes, one write at a time. Changes made during a write are batched
+   * into the next one.
+   */
   #write(): void {
     if (this.#isWriting) return
     const write = this.member.takeWrite()
@@ -343,7 +352,7 @@ export class Group<Result> {
         this.member.written(this.#now)
         this.#pumpSoon()
       },
-      // What is in memory and not on the disk must not be promised to anybody.
+      // Stop the member, because state that is only in memory must never be acknowledged.
       (error) => this.#end(error),
     )
   }
@@ -362,8 +371,8 @@ export class Group<Result> {
     }
     this.#cancelWake = this.#deps.env.timers.after(Math.max(0, ms - this.#now), () => {
       if (this.#now - ms < LATE_MS) return wake()
-      // The silence of others may have been this one's: messages that wait are read before this
-      // timer.
+      // This process was stalled, so other members may only appear to be silent. Wait one more
+      // turn, so that their queued messages are read first.
       this.#cancelWake = this.#deps.env.timers.after(0, wake)
     })
   }

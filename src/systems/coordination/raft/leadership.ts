@@ -1,6 +1,6 @@
 /**
- * One term of one leader: how far its followers are, what that commits, who may read, and whether
- * it still leads.
+ * The state of a leader during one term: the followers' progress, the resulting commit index, the
+ * pending reads, and whether a majority still follows it.
  */
 import { FollowerProgress, type SendingLeader } from './follower-progress.ts'
 import type { RaftLog } from './log.ts'
@@ -8,37 +8,52 @@ import type { Members, Outgoing, RaftAnswer } from './messages.ts'
 
 interface OpenRead {
   readonly id: number
-  /** What has to be applied before the read. */
+  /** The log index that must be applied before the read may proceed. */
   readonly index: number
-  /** A majority has to answer a request as late as this. */
+  /** The read is confirmed once a majority has answered a request with at least this id. */
   readonly requestId: number
 }
 
-/** A follower that answers, and does not have what others have. */
+/** A follower that responds but lags behind the others. */
 export interface LaggingFollower {
   readonly id: string
-  /** Committed ones that it lacks. */
+  /** The number of committed entries that the follower lacks. */
   readonly entries: number
-  /** False: it follows by snapshots, since the leader does not have the entries that it needs. */
+  /**
+   * False if the follower is kept up to date with snapshots, because the leader no longer has the
+   * entries that it needs.
+   */
   readonly hasLog: boolean
 }
 
-/** A follower that has lacked the same entry for so long does not merely wait for its turn. */
+/**
+ * A follower that has lacked the same entry for this long is really lagging, not just briefly
+ * behind.
+ */
 const LAG_MS = 30_000
-/** Longer than any follower takes for an answer. */
+/**
+ * A follower that has not responded for this long counts as unreachable. No normal answer takes
+ * this long.
+ */
 const SILENT_MS = 3_000
 
 export class Leadership {
   readonly sinceMs: number
-  /** Its first entry. What earlier leaders have committed is known once this is committed. */
+  /**
+   * The index of this leader's first entry. Once that entry is committed, everything that earlier
+   * leaders committed is known.
+   */
   readonly firstIndex: number
-  /** Who takes over; undefined: nobody is asked to. */
+  /**
+   * The member to which the leadership is being transferred, or undefined if no transfer is in
+   * progress.
+   */
   successor: { readonly id: string; readonly dueMs: number; isAsked: boolean } | undefined
   readonly #id: string
   readonly #followers = new Map<string, FollowerProgress>()
   #voters: readonly string[] = []
   #reads: OpenRead[] = []
-  /** A read waits for an answer to a request as late as this; 0: none does. */
+  /** The lowest request id whose answer a pending read needs, or 0 if no read is waiting. */
   #neededRequestId = 0
 
   constructor(id: string, nowMs: number, firstIndex: number) {
@@ -75,8 +90,9 @@ export class Leadership {
   }
 
   /**
-   * @returns when the entries that the follower has stored now were sent; undefined: there were
-   *   none
+   * Handles a follower's answer.
+   * @returns When the newly acknowledged entries were sent, or undefined if the answer acknowledges
+   *   none.
    */
   handleAnswer(
     from: string,
@@ -98,8 +114,8 @@ export class Leadership {
   }
 
   /**
-   * The last entry that a majority has stored.
-   * @param storedIndex the last one that the leader itself has
+   * Returns the index of the last entry that a majority has stored.
+   * @param storedIndex The index of the last entry that the leader itself has stored.
    */
   majorityMatchIndex(storedIndex: number): number {
     return this.#ofMajority((id) => (id === this.#id ? storedIndex : this.matchIndexOf(id)))
@@ -126,22 +142,28 @@ export class Leadership {
     }))
   }
 
-  /** When the leader last knew that a majority follows it. */
+  /** Returns the latest time at which the leader knew that a majority was following it. */
   majorityContactMs(nowMs: number): number {
     return this.#ofMajority((id) =>
       id === this.#id ? nowMs : (this.#followers.get(id)?.lastContactMs ?? this.sinceMs),
     )
   }
 
-  /** @param index what is committed now */
+  /**
+   * Registers a read that waits for the leadership to be confirmed.
+   * @param index The current commit index.
+   */
   addRead(id: number, index: number, nextRequestId: number): void {
     this.#reads.push({ id, index: Math.max(index, this.firstIndex), requestId: nextRequestId })
-    // Those that wait already are answered by what is under way; one more round of requests serves
-    // all that come until it is sent.
+    // Reads that are already waiting are confirmed by the round in flight. One further round of
+    // requests serves all reads that arrive before it is sent.
     if (this.#neededRequestId === 0) this.#neededRequestId = nextRequestId
   }
 
-  /** Reads of which it is certain that nobody else had taken over when they began. */
+  /**
+   * Removes and returns the reads for which it is now certain that no other leader had taken over
+   * when they began.
+   */
   confirmedReads(): readonly Pick<OpenRead, 'id' | 'index'>[] {
     if (this.#reads.length === 0) return this.#reads
     const requestId = this.#ofMajority((id) =>
@@ -160,7 +182,7 @@ export class Leadership {
     return wake
   }
 
-  /** The largest value that a majority of the voters has reached. */
+  /** Returns the largest value that a majority of the voters has reached. */
   #ofMajority(reached: (id: string) => number): number {
     const values = this.#voters.map(reached).sort((a, b) => b - a)
     return values[majorityOf(values.length) - 1] ?? Number.NEGATIVE_INFINITY

@@ -1,21 +1,24 @@
 /**
- * The log of one member, as far as it is not covered by a snapshot. Indexes are absolute: they
- * start at 1 and never move.
+ * The part of a member's log that is not covered by a snapshot. Indexes are absolute: they start at
+ * 1 and never change.
  */
 
-/** `snapshot`: only other implementations may write one. */
+/** The type of a log entry. Only other implementations may write `snapshot` entries. */
 export type EntryType = 'command' | 'config' | 'noop' | 'snapshot'
 
 export interface Entry {
   readonly term: number
   readonly index: number
   readonly type: EntryType
-  /** JSON text as it was submitted: other implementations distinguish 1 and 1.0. */
+  /**
+   * The command's JSON text exactly as submitted, because other implementations distinguish 1 from
+   * 1.0.
+   */
   readonly command: string
-  /** Who submitted it. */
+  /** The id of the submitter. */
   readonly clientId: string
   readonly requestId: string
-  /** Unix seconds, at the leader. */
+  /** The time on the leader's clock, in Unix seconds. */
   readonly timestamp: number
 }
 
@@ -30,7 +33,7 @@ export class RaftLog {
   #base: Position
   #entries: Entry[]
 
-  /** @param base the last entry that a snapshot covers */
+  /** @param base The position of the last entry that the snapshot covers. */
   constructor(base: Position = LOG_START, entries: readonly Entry[] = []) {
     this.#base = base
     this.#entries = [...entries]
@@ -48,12 +51,15 @@ export class RaftLog {
     return this.#entries.at(-1)?.term ?? this.#base.term
   }
 
-  /** Undefined: a snapshot covers it, or it is not there yet. */
+  /** Returns the entry at an index, or undefined if it has been compacted or does not exist yet. */
   at(index: number): Entry | undefined {
     return this.#entries[index - this.#base.index - 1]
   }
 
-  /** Undefined where that is not known any more, or not yet. */
+  /**
+   * Returns the term of the entry at an index, or undefined if it is no longer known or the entry
+   * does not exist yet.
+   */
   termAt(index: number): number | undefined {
     return index === this.#base.index ? this.#base.term : this.at(index)?.term
   }
@@ -64,7 +70,8 @@ export class RaftLog {
   }
 
   /**
-   * How many entries from `index` on have at most that many characters together. One always fits.
+   * Returns how many entries from `index` on fit into `characters` characters, up to `max` entries.
+   * The first entry counts even if it is larger.
    */
   countFitting(index: number, max: number, characters: number): number {
     const end = Math.min(max, this.lastIndex - index + 1)
@@ -80,19 +87,22 @@ export class RaftLog {
     this.#entries.push(entry)
   }
 
-  /** Gives up `index` and all that follows. */
+  /** Removes the entry at `index` and all later entries. */
   truncateFrom(index: number): void {
     this.#entries.length = Math.max(0, Math.min(this.#entries.length, index - this.#base.index - 1))
   }
 
-  /** A snapshot covers all up to here. What follows stays if it belongs to the same history. */
+  /**
+   * Discards the entries that a snapshot covers. Later entries are kept only if the log matches the
+   * snapshot's last index and term.
+   */
   compactTo(by: Position): void {
     const continues = this.termAt(by.index) === by.term
     this.#entries = continues ? this.#entries.slice(by.index - this.#base.index) : []
     this.#base = by
   }
 
-  /** The first index of the term that the entry at `index` has, as far as the log reaches. */
+  /** Returns the first index in the retained log that has the same term as the entry at `index`. */
   firstIndexOfTermAt(index: number): number {
     const term = this.termAt(index)
     let first = index
@@ -100,18 +110,23 @@ export class RaftLog {
     return first
   }
 
-  /** The last entry of `term` at or before `index`; undefined: there is none. */
+  /**
+   * Returns the index of the last entry of `term` at or before `index`, or undefined if there is
+   * none.
+   */
   lastIndexOfTerm(term: number, index: number): number | undefined {
     for (let at = Math.min(index, this.lastIndex); at > this.#base.index; at--) {
       const found = this.termAt(at)
       if (found === term) return at
-      // Terms only rise.
+      // Terms never decrease along the log, so no earlier entry can match.
       if (found === undefined || found < term) return undefined
     }
     return undefined
   }
 
-  /** Whether the log of a candidate, which ends there, is as complete as this one. */
+  /**
+   * Returns whether a candidate's log, which ends at `by`, is at least as up to date as this one.
+   */
   isUpToDate(by: Position): boolean {
     return by.term > this.lastTerm || (by.term === this.lastTerm && by.index >= this.lastIndex)
   }

@@ -1,14 +1,14 @@
 /**
- * One member of a Raft group as a pure state machine (Ongaro and Ousterhout, "In Search of an
- * Understandable Consensus Algorithm", 2014; sections below are those of the extended version).
- * Requests, answers and the time come in; messages, changes to store and committed entries come
- * out.
+ * One member of a Raft group, as a pure state machine (Ongaro and Ousterhout, "In Search of an
+ * Understandable Consensus Algorithm", 2014; section numbers below refer to the extended version).
+ * Its inputs are requests, answers and the time. Its outputs are messages, changes to store, and
+ * committed entries.
  *
- * `Group` (group.ts) drives it. After one event or several, it
+ * `Group` (group.ts) drives it. After one or more events, the group:
  *
- * 1. calls `tick`, sends `takeMessages` and applies `takeCommitted`;
- * 2. stores `takeWrite` unless a write is under way, and then calls `written`. Votes and
- *   acknowledgements are sent only after that;
+ * 1. calls `tick`, sends the result of `takeMessages`, and applies that of `takeCommitted`;
+ * 2. stores the result of `takeWrite` unless a write is in progress, and then calls
+ *    `written`. Votes and acknowledgements are sent only after that;
  * 3. calls `tick` again at `wakeMs`.
  */
 import type { Random } from '../../../base/index.ts'
@@ -30,12 +30,12 @@ import type {
 import type { RaftWrite, StoredState } from './stored-state.ts'
 import { electionWaitMs, type Timing } from './timing.ts'
 
-/** Characters of a snapshot. */
+/** The maximum size of a snapshot, in characters. */
 const SNAPSHOT_MAX = 256 * 1024 * 1024
 const FIRST_REQUEST_ID_MAX = 2 ** 40
 /**
- * A leader that stepped down without a majority waits at most this long before it becomes a
- * candidate again.
+ * The upper limit of the extra delay before a leader that stepped down for lack of a majority
+ * becomes a candidate again.
  */
 const STEP_DOWN_WAIT_MS_MAX = 2_000
 
@@ -44,12 +44,15 @@ export type Role = 'follower' | 'candidate' | 'leader'
 export interface MemberOptions {
   readonly id: string
   readonly random: Random
-  /** Unix seconds, for the log's readers. */
+  /**
+   * Returns the time in Unix seconds. It is used only to timestamp entries for people who read the
+   * log.
+   */
   readonly wall: () => number
   readonly timing: Timing
   /**
-   * Members of the Python implementation may be in the group. Then membership never changes, the
-   * log is never compacted, and elections have no pre-vote.
+   * Whether the group may contain Python members. In such a mixed group the membership never
+   * changes, the log is never compacted, and elections have no pre-vote.
    */
   readonly isMixed?: boolean
   readonly observe?: (event: ElectionEvent, nowMs: number) => void
@@ -57,14 +60,14 @@ export interface MemberOptions {
 
 export type NewEntry = Omit<Entry, 'term' | 'index'>
 
-/** A safety property of Raft (figure 3) is violated. The member must stop. */
+/** A safety property of Raft (figure 3) has been violated. The member must stop. */
 export class BrokenInvariant extends Error {
   override readonly name: string = 'BrokenInvariant'
 }
 
 /**
- * The storage was replaced by an older copy, as from a backup: acknowledged entries are missing,
- * and perhaps a vote. The member must not vote again.
+ * The storage was replaced by an older copy, for example from a backup. Acknowledged entries are
+ * missing, and possibly a vote too, so the member must not vote again.
  */
 export class OlderLogError extends BrokenInvariant {
   constructor(confirmed: number, last: number) {
@@ -84,45 +87,48 @@ export class Member {
   commitIndex: number
   members: Members
   readonly counts = new RaftCounts()
-  /** Elections in a row that this member began and did not win. */
+  /** The number of consecutive elections that this member started and did not win. */
   lostElections = 0
-  /** When the last message of a leader arrived. */
+  /** When the last message from a leader arrived. */
   leaderContactMs = Number.NEGATIVE_INFINITY
   readonly #options: MemberOptions
-  /** With which the group was founded; the log and snapshots have later changes. */
+  /**
+   * The membership with which the group was founded. Later changes are in the log and in snapshots.
+   */
   readonly #initialMembers: Members
   #snapshot: Snapshot | undefined
   /**
-   * In a mixed group: a recent snapshot for followers that need entries which this member does not
-   * have. It is not stored.
+   * In a mixed group, a recent snapshot for followers that need entries which this member does not
+   * have. It is not persisted.
    */
   #followerSnapshot: Snapshot | undefined
   #needsSnapshot = false
-  /** Undefined unless this member leads. */
+  /** The leader's state, or undefined if this member is not the leader. */
   #leadership: Leadership | undefined
   #votes = new Set<string>()
   /**
-   * The votes are those of a pre-vote: the candidate begins a new term only if a majority would
-   * vote for it (section 9.6 of Ongaro's thesis).
+   * Whether `#votes` belongs to a pre-vote, in which the candidate starts a new term only if a
+   * majority would vote for it (section 9.6 of Ongaro's thesis).
    */
   #isPreVote = false
   #electionTimeoutMs = Number.POSITIVE_INFINITY
   #electionStartedMs = Number.NEGATIVE_INFINITY
   /**
-   * Starts at a random number, so that late answers to requests from before a restart match none.
+   * Request ids start at a random number, so that late answers to requests from before a restart
+   * match no current request.
    */
   #lastRequestId: number
-  /** The last entry that `takeCommitted` has returned. */
+  /** The index of the last entry that `takeCommitted` has returned. */
   #deliveredIndex: number
-  /** A snapshot of which parts have arrived. */
+  /** The snapshot that is being received in parts. */
   #incomingSnapshot:
     | { readonly from: string; readonly position: Position; text: string }
     | undefined
   #messages: Outgoing[] = []
-  /** Counts the writes that were taken. */
+  /** The number of writes that `takeWrite` has returned. */
   #version = 0
   #storedVersion = 0
-  /** The first entry that the next write replaces. */
+  /** The index of the first entry that the next write replaces. */
   #changedFrom: number | undefined
   #isChanged = false
   #isSnapshotNew = false
@@ -159,24 +165,26 @@ export class Member {
     return this.#leadership
   }
 
-  /** In the present election, or in the one that this leader has won. */
+  /**
+   * The number of votes received in the current election, or in the election that this leader won.
+   */
   get votesReceived(): number {
     return this.#votes.size
   }
 
-  /** The last entry that its newest snapshot covers. */
+  /** The index of the last entry that the newest snapshot covers. */
   get snapshotIndex(): number {
     return this.#snapshot?.index ?? 0
   }
 
-  /** All that another `Member` needs to continue as this one. */
+  /** The state that a new `Member` needs in order to continue as this one. */
   get state(): StoredState {
     const { log, term, votedFor } = this
     const entries = log.from(log.base.index + 1)
     return { term, votedFor, members: this.#initialMembers, snapshot: this.#snapshot, entries }
   }
 
-  /** Who belongs to the group as of an entry. */
+  /** Returns the group's membership as of a log index. */
   membersAt(index: number): Members {
     if (this.#options.isMixed) return this.#initialMembers
     const change = this.log.at(this.#lastConfigIndex(index))
@@ -187,7 +195,8 @@ export class Member {
 
   /**
    * Starts the election timeout.
-   * @param isFirst it ends at once, because the group was just founded
+   * @param isFirst Whether the timeout expires immediately, because the group has just been
+   *   founded.
    */
   start(nowMs: number, isFirst = false): void {
     this.#resetElectionTimeout(nowMs)
@@ -233,8 +242,9 @@ export class Member {
   }
 
   /**
-   * @returns the index of the first of them; undefined: this is not the leader, or it is handing
-   *   over
+   * Appends new entries to the leader's log.
+   * @returns The index of the first entry, or undefined if this member is not the leader or is
+   *   transferring its leadership.
    */
   propose(entries: readonly NewEntry[]): number | undefined {
     if (this.#leadership === undefined || this.#leadership.successor !== undefined) return undefined
@@ -245,8 +255,8 @@ export class Member {
 
   /**
    * Adds or removes one member (section 4.1 of the thesis).
-   * @returns false: this is not the leader, another change is not committed yet, or no entry of
-   *   this term is
+   * @returns False if this member is not the leader, an earlier change is not committed yet, or no
+   *   entry of this term has been committed.
    */
   changeMembers(nowMs: number, members: Members): boolean {
     const leadership = this.#leadership
@@ -264,16 +274,17 @@ export class Member {
   }
 
   /**
-   * Followers that answer, and have lacked entries for long or lost their log. Only the leader
-   * knows of any.
+   * Returns the followers that respond but have lacked entries for a long time or have lost their
+   * log. The list is empty unless this member is the leader.
    */
   laggingFollowers(nowMs: number): readonly LaggingFollower[] {
     return this.#leadership?.laggingFollowers(nowMs, this.log, this.commitIndex) ?? []
   }
 
   /**
-   * Begins a linearizable read (section 8); `leadership.confirmedReads` returns it later.
-   * @returns false: this is not the leader
+   * Starts a linearizable read (section 8), which `leadership.confirmedReads` returns once it is
+   * confirmed.
+   * @returns False if this member is not the leader.
    */
   requestRead(id: number): boolean {
     this.#leadership?.addRead(id, this.commitIndex, this.#lastRequestId + 1)
@@ -281,8 +292,8 @@ export class Member {
   }
 
   /**
-   * Leadership transfer (section 3.10 of the thesis).
-   * @param to default: the most up-to-date of the voters that answer
+   * Starts a leadership transfer (section 3.10 of the thesis).
+   * @param to The successor. Defaults to the most up-to-date of the voters that respond.
    */
   transferLeadership(nowMs: number, to?: string): boolean {
     const leadership = this.#leadership
@@ -300,31 +311,34 @@ export class Member {
     return true
   }
 
-  /** The leader becomes a follower. An election follows, which it may win again. */
+  /** Makes the leader a follower. An election follows, which this member may win again. */
   stepDown(nowMs: number): void {
     if (this.role !== 'leader') return
     this.lostElections = 0
     this.#becomeFollower(nowMs, this.term)
   }
 
-  /** Replaces the applied entries of the log by a snapshot (section 7). */
+  /** Replaces the applied entries of the log with a snapshot (section 7). */
   compact(snapshot: Snapshot): void {
     if (snapshot.index <= this.snapshotIndex) return
     this.counts.snapshots_created++
-    // Members of the Python implementation can not go on from a snapshot: the log stays, and the
-    // snapshot only shortens the next start.
+    // Python members cannot continue from a snapshot, so a mixed group keeps its log. The snapshot
+    // only speeds up the next start.
     if (!this.#options.isMixed || this.log.base.index > 0) return this.#installSnapshot(snapshot)
     this.#snapshot = snapshot
     this.#isSnapshotNew = true
     this.#isChanged = true
   }
 
-  /** A follower needs a new snapshot of what is applied now: see {@link offerSnapshot}. */
+  /** Whether a follower needs a new snapshot of the applied state; see {@link offerSnapshot}. */
   get needsSnapshot(): boolean {
     return this.#needsSnapshot
   }
 
-  /** @param snapshot for followers only: the log stays as it is, and nothing is stored */
+  /**
+   * @param snapshot A snapshot that is only sent to followers. The log is unchanged, and nothing is
+   *   stored.
+   */
   offerSnapshot(snapshot: Snapshot): void {
     this.counts.snapshots_created++
     this.#followerSnapshot = snapshot
@@ -332,8 +346,8 @@ export class Member {
   }
 
   /**
-   * Handles every timeout that has passed, advances the commit index, and sends followers what they
-   * lack.
+   * Handles every timeout that has passed, advances the commit index, and sends followers the
+   * entries that they lack.
    */
   tick(nowMs: number): void {
     const leadership = this.#leadership
@@ -344,8 +358,8 @@ export class Member {
     }
     this.#advanceCommitIndex(leadership)
     if (this.members.learners.length > 0) this.#promoteLearner(nowMs, leadership)
-    // A leader that the group has removed leads until the change is committed (section 4.2.2 of the
-    // thesis).
+    // A leader that has been removed from the group continues to lead until that change is
+    // committed (section 4.2.2 of the thesis).
     const isRemoved = !this.isVoter && this.commitIndex >= this.#lastConfigIndex()
     const quorumTimeoutMs = this.#options.timing.quorumTimeoutMs(nowMs - leadership.sinceMs)
     if (isRemoved || nowMs - leadership.majorityContactMs(nowMs) > quorumTimeoutMs) {
@@ -380,7 +394,10 @@ export class Member {
     return out
   }
 
-  /** A snapshot from the leader replaces all that was applied before; entries follow it. */
+  /**
+   * Returns what has been committed since the last call. If there is a snapshot from the leader, it
+   * replaces everything applied before, and the entries follow it.
+   */
   takeCommitted(): { readonly snapshot: Snapshot | undefined; readonly entries: readonly Entry[] } {
     const isBehind = this.#deliveredIndex < this.log.base.index
     const snapshot = isBehind ? this.#snapshot : undefined
@@ -393,7 +410,7 @@ export class Member {
     }
   }
 
-  /** Undefined: all is stored. */
+  /** Returns the changes that must be persisted, or undefined if there are none. */
   takeWrite(): RaftWrite | undefined {
     if (!this.#isChanged) return undefined
     const from = this.#changedFrom
@@ -413,7 +430,7 @@ export class Member {
     return write
   }
 
-  /** The write that was taken last is stored. */
+  /** Called when the most recent result of `takeWrite` has been persisted. */
   written(nowMs: number): void {
     this.#storedVersion = this.#version
     this.#storedLast = this.#writtenLast
@@ -425,11 +442,11 @@ export class Member {
     this.tick(nowMs)
   }
 
-  // ── Elections
-  // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Elections ---
 
   #electionTimedOut(nowMs: number): void {
-    // The leader is waiting for this disk. A candidate's own vote would have to wait for it, too.
+    // Do not start an election while a write is pending. The leader is waiting for this member's
+    // disk, and a candidate's own vote would have to wait for it too.
     const isStoring = this.leader !== null && this.#storedVersion < this.#version
     if (!this.isVoter || isStoring) return this.#resetElectionTimeout(nowMs)
     const isLost = this.role === 'candidate' && !this.#isPreVote
@@ -509,8 +526,8 @@ export class Member {
   }
 
   /**
-   * Then votes are refused, so that a member which was cut off does not disturb the leader (section
-   * 6).
+   * Returns whether the leader has been heard from recently. If so, votes are refused, so that a
+   * member that was cut off does not disrupt the leader (section 6).
    */
   #hasLiveLeader(nowMs: number): boolean {
     const { liveLeaderMs } = this.#options.timing
@@ -534,7 +551,8 @@ export class Member {
   }
 
   /**
-   * Sections 5.2 and 5.4.1: one vote in a term, and only for a log that is at least as up-to-date.
+   * Grants at most one vote per term, and only to a candidate whose log is at least as up to date
+   * (sections 5.2 and 5.4.1).
    */
   #handleRequestVote(nowMs: number, to: string, requestId: number, request: VoteRequest): void {
     const isFree = this.votedFor === null || this.votedFor === to
@@ -550,8 +568,9 @@ export class Member {
   }
 
   /**
-   * A higher term, or another leader of this one, ends leading and candidacy (section 5.1).
-   * @param term at least the present one
+   * Reverts to follower, as a leader or candidate must when it sees a higher term or another leader
+   * in its own term (section 5.1).
+   * @param term The new term, which is at least the current one.
    */
   #becomeFollower(nowMs: number, term: number): void {
     const was = this.role
@@ -562,7 +581,7 @@ export class Member {
       this.#isChanged = true
     }
     this.leader = null
-    // A follower keeps its election timeout: a candidate that can not win must not delay the
+    // A follower keeps its election timeout, so that a candidate that cannot win does not delay the
     // others.
     if (was === 'follower') return
     this.role = 'follower'
@@ -582,12 +601,11 @@ export class Member {
     )
   }
 
-  // ── Followers
-  // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Followers ---
 
   /**
-   * Section 5.3: accepts the entries if the log has the one before them, and otherwise says where
-   * the logs differ.
+   * Accepts the entries if the log contains the entry that precedes them, and otherwise reports
+   * where the logs diverge (section 5.3).
    */
   #handleAppendEntries(
     nowMs: number,
@@ -602,7 +620,7 @@ export class Member {
     if (confirmedIndex > this.log.lastIndex)
       throw new OlderLogError(confirmedIndex, this.log.lastIndex)
     const { base } = this.log
-    // All entries that a snapshot covers are committed, so they are those of the leader.
+    // All entries that a snapshot covers are committed, so they match the leader's.
     const known = prevLogIndex < base.index ? base.term : this.log.termAt(prevLogIndex)
     if (known === undefined) {
       // The log is too short. No entry has term 0, so the leader continues at this index.
@@ -643,8 +661,8 @@ export class Member {
   }
 
   /**
-   * Adds an entry of the leader. One with another term at its index is removed, with all that
-   * follow it (section 5.3).
+   * Appends an entry from the leader. An existing entry with the same index but another term is
+   * removed, along with all later entries (section 5.3).
    */
   #appendEntry(entry: Entry): void {
     if (entry.index <= this.log.base.index) return
@@ -662,7 +680,7 @@ export class Member {
     this.#appendToLog(entry)
   }
 
-  /** Section 7: collects the parts of a snapshot, and replaces the log by it. */
+  /** Collects the parts of a snapshot, and then replaces the log with it (section 7). */
   #handleInstallSnapshot(
     nowMs: number,
     from: string,
@@ -678,7 +696,7 @@ export class Member {
     if (request.offset === 0) this.#incomingSnapshot = { from, position, text: '' }
     const received = this.#incomingSnapshot
     const isOfSame = received?.from === from && received.position.index === position.index
-    // The last part may come again, because its answer was lost.
+    // An earlier offset is accepted, because the latest part is sent again if its answer was lost.
     if (received === undefined || !isOfSame || request.offset > received.text.length) {
       this.#incomingSnapshot = undefined
       return answer(false)
@@ -700,9 +718,10 @@ export class Member {
     answer(true)
   }
 
-  /** The sender of entries or a snapshot of the present term is its leader. */
+  /** Accepts the sender of entries or of a snapshot in the current term as the leader. */
   #acceptLeader(nowMs: number, leader: string): void {
-    // Members of the Python implementation can vote twice in a term.
+    // Two leaders in one term are tolerated in a mixed group, because Python members can vote twice
+    // in a term.
     if (this.role === 'leader' && !this.#options.isMixed)
       throw new BrokenInvariant(`${leader} leads term ${this.term}, as this member does`)
     if (this.role !== 'follower') this.#becomeFollower(nowMs, this.term)
@@ -712,8 +731,7 @@ export class Member {
     this.#resetElectionTimeout(nowMs)
   }
 
-  // ── Log and storage
-  // ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Log and storage ---
 
   #appendNew(entry: NewEntry): void {
     this.#appendToLog({ ...entry, term: this.term, index: this.log.lastIndex + 1 })
@@ -745,14 +763,14 @@ export class Member {
   }
 
   /**
-   * A change of members counts once its entry is in the log, committed or not (section 4.1 of the
-   * thesis).
+   * A membership change takes effect as soon as its entry is in the log, whether or not it is
+   * committed (section 4.1 of the thesis).
    */
   #latestMembers(): Members {
     return this.membersAt(this.log.lastIndex)
   }
 
-  /** Index of the last change of members; 0: there is none in the log. */
+  /** Returns the index of the last membership change, or 0 if the log contains none. */
   #lastConfigIndex(before = this.log.lastIndex): number {
     if (this.#options.isMixed) return 0
     for (let index = before; index > this.log.base.index; index--)
@@ -764,13 +782,14 @@ export class Member {
     const index = leadership.majorityMatchIndex(
       this.#storedLast.term === this.term ? this.#storedLast.index : 0,
     )
-    // Figure 8: entries of earlier terms are committed only by an entry of this term after them.
+    // Entries of earlier terms are committed only indirectly, by a later entry of the current term
+    // (figure 8).
     if (index > this.commitIndex && this.log.termAt(index) === this.term) this.commitIndex = index
   }
 
   /**
-   * A learner becomes a voter once it has all committed entries (section 4.2.1 of the thesis). One
-   * at a time.
+   * Promotes a learner to voter once it has all committed entries (section 4.2.1 of the thesis).
+   * Only one is promoted at a time.
    */
   #promoteLearner(nowMs: number, leadership: Leadership): void {
     const { learners, voters } = this.members
@@ -796,8 +815,8 @@ export class Member {
 
   #snapshotAfter(index: number): Snapshot | undefined {
     if (!this.#options.isMixed) return this.#snapshot
-    // Members of the Python implementation take no entries after a snapshot, so each one has to
-    // bring all that is new.
+    // Python members accept no entries after a snapshot, so every update must be sent as a new
+    // snapshot.
     if (this.#followerSnapshot !== undefined && this.#followerSnapshot.index > index)
       return this.#followerSnapshot
     this.#needsSnapshot = this.commitIndex > index
@@ -809,8 +828,8 @@ export class Member {
   }
 
   /**
-   * Runs `then` once all present state is stored, which may be at once. It never runs if the term
-   * changes before.
+   * Runs `then` once the current state has been persisted, which may be immediately. It never runs
+   * if the term changes first.
    */
   #whenStored(then: (nowMs: number) => void, nowMs: number): void {
     const version = this.#isChanged ? this.#version + 1 : this.#version
@@ -819,7 +838,10 @@ export class Member {
   }
 }
 
-/** Two majorities of sets that differ by one always have a member in common. */
+/**
+ * Counts the members that are in only one of two sets. If the sets differ by at most one, any two
+ * of their majorities overlap.
+ */
 function countDifferences(a: readonly string[], b: readonly string[]): number {
   return a.filter((id) => !b.includes(id)).length + b.filter((id) => !a.includes(id)).length
 }

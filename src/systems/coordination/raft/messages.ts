@@ -1,6 +1,6 @@
 /**
- * What members of a group send one another. The names are those of the Raft paper (Ongaro and
- * Ousterhout, 2014).
+ * The messages that the members of a group exchange. The names are those of the Raft paper (Ongaro
+ * and Ousterhout, 2014).
  */
 import type { Entry } from './log.ts'
 
@@ -10,7 +10,8 @@ export interface VoteRequest {
   readonly lastLogIndex: number
   readonly lastLogTerm: number
   /**
-   * The leader has asked the candidate to take over, so votes are given although the leader lives.
+   * Whether the leader asked the candidate to take over. If so, votes are granted even though the
+   * leader is alive.
    */
   readonly isHandover: boolean
 }
@@ -20,12 +21,12 @@ export interface AppendRequest {
   readonly term: number
   readonly prevLogIndex: number
   readonly prevLogTerm: number
-  /** None: a heartbeat. */
+  /** The entries to append. The list is empty in a heartbeat. */
   readonly entries: readonly Entry[]
   readonly leaderCommit: number
   /**
-   * The last entry that the follower has confirmed to this leader. Absent: from a leader of an
-   * earlier release.
+   * The index of the last entry that the follower has acknowledged to this leader. Leaders of
+   * earlier releases do not send it.
    */
   readonly confirmedIndex?: number
 }
@@ -35,15 +36,18 @@ export interface SnapshotRequest {
   readonly term: number
   readonly lastIncludedIndex: number
   readonly lastIncludedTerm: number
-  /** Undefined: they never change. */
+  /** The membership as of the snapshot, or undefined in a group whose membership never changes. */
   readonly members: Members | undefined
-  /** A part of the snapshot's text, from `offset` on. */
+  /** The part of the snapshot's text that starts at `offset`. */
   readonly data: string
   readonly offset: number
   readonly done: boolean
 }
 
-/** Stand for election now: the leader hands over. */
+/**
+ * Tells a follower to start an election immediately, because the leader is transferring its
+ * leadership.
+ */
 export interface HandoverRequest {
   readonly kind: 'timeout_now'
   readonly term: number
@@ -62,7 +66,7 @@ export interface AppendAnswer {
   readonly term: number
   readonly success: boolean
   readonly matchIndex: number
-  /** -1: not known. */
+  /** Where the logs diverge. `conflictIndex` and `conflictTerm` are -1 if that is not known. */
   readonly conflictIndex: number
   readonly conflictTerm: number
 }
@@ -70,7 +74,7 @@ export interface AppendAnswer {
 export interface SnapshotAnswer {
   readonly kind: 'install_snapshot'
   readonly term: number
-  /** Undefined: members of the Python implementation do not say. */
+  /** Whether the part was accepted. It is undefined for Python members, which do not report it. */
   readonly success: boolean | undefined
 }
 
@@ -78,7 +82,7 @@ export type RaftAnswer = VoteAnswer | AppendAnswer | SnapshotAnswer
 
 export interface Members {
   readonly voters: readonly string[]
-  /** Get the log and have no vote until they have caught up. */
+  /** The members that receive the log but have no vote until they have caught up. */
   readonly learners: readonly string[]
 }
 
@@ -86,29 +90,37 @@ export interface Snapshot {
   readonly index: number
   readonly term: number
   readonly members: Members
-  /** What the state machine has written. In a mixed group these are bytes, one a character. */
+  /**
+   * The state machine's serialized state. In a mixed group it is binary, with one byte per
+   * character.
+   */
   readonly state: string
 }
 
 export interface Outgoing {
   readonly to: string
-  /** Answers come with the ticket of their request. */
+  /** The request id. An answer carries the ticket of its request. */
   readonly ticket: number
   readonly request?: RaftRequest
   readonly answer?: RaftAnswer
 }
 
-/** Between two nodes: of a member, or about founding the group. */
+/** A message between two nodes: either a member's Raft message or a step in founding the group. */
 export interface RaftFrame {
   readonly from: string
   readonly to: string
   readonly body: Omit<Outgoing, 'to'> | FoundingMessage
 }
 
-/** Before there is a group: whose storage is empty, and with which members it begins. */
+/**
+ * The bootstrap messages, which establish that all storages are empty and which members the group
+ * starts with.
+ */
 export type FoundingMessage =
   | { readonly founding: 'ask' }
-  /** `nodes`: the setting there, which has to be the same everywhere. */
+  /**
+   * `nodes` is the sender's `coordination_members` setting, which must be the same on all nodes.
+   */
   | {
       readonly founding: 'answer'
       readonly member: string

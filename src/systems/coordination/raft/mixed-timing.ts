@@ -1,22 +1,25 @@
 /**
- * The times of a group with members of the Python implementation: theirs, so that none of the two
- * wins all elections or gives up a leader that the other still follows.
+ * The timing of a group with Python members. It matches the Python implementation's, so that
+ * neither implementation wins every election or abandons a leader that the other still follows.
  */
 import type { Timing } from './timing.ts'
 
-/** Options of the Python implementation, under its names. */
+/** The timing options, with the names that the Python implementation uses. */
 export interface RaftTimes {
   /**
-   * Until a follower that hears nothing stands for election: default 0.15 to 0.3. More members wait
-   * longer.
+   * The range of the election timeout, after which a follower that hears from no leader starts an
+   * election. Defaults to 0.15 to 0.3. Larger groups wait longer.
    */
   readonly electionTimeoutMinSeconds: number
   readonly electionTimeoutMaxSeconds: number
-  /** Between two messages of a leader that has nothing to send: default 0.025. */
+  /** The interval between the heartbeats of an idle leader. Defaults to 0.025. */
   readonly heartbeatIntervalSeconds: number
-  /** How long a leader waits for an answer: default 0.1. With many entries it waits longer. */
+  /**
+   * How long a leader waits for an answer. Defaults to 0.1. It waits longer for a request with many
+   * entries.
+   */
   readonly rpcTimeoutSeconds: number
-  /** Entries of one message: default 100. */
+  /** The maximum number of entries in one message. Defaults to 100. */
   readonly maxLogEntriesPerRequest: number
 }
 
@@ -28,7 +31,7 @@ export const RAFT_TIMES: RaftTimes = {
   maxLogEntriesPerRequest: 100,
 }
 
-/** Bytes of a snapshot in one message. */
+/** The number of snapshot bytes sent in one message. */
 const SNAPSHOT_PART = 8192
 
 export function mixedTiming(members: number, id: string, times: RaftTimes): Timing {
@@ -73,13 +76,16 @@ export function mixedTiming(members: number, id: string, times: RaftTimes): Timi
   }
 }
 
-/** 1.5 times as long after each of the first failures, twice as long after later ones. */
+/**
+ * Returns the back-off factor. It grows by 1.5 times with each of the first failures, and doubles
+ * with later ones.
+ */
 function backOff(failures: number): number {
   if (failures === 0) return 0
   return failures < 5 ? Math.min(4, 1.5 ** failures) : Math.min(16, 4 * 2 ** (failures - 4))
 }
 
-/** In ms. */
+/** Returns the range of the election timeout. All times are in milliseconds. */
 function electionWindow(
   members: number,
   electionMin: number,

@@ -1,6 +1,6 @@
 /**
- * Whether what another node sent is a message of a group: a wrong one must not stop the member that
- * reads it.
+ * Validates the Raft messages that other nodes send, so that a malformed one cannot stop the member
+ * that receives it.
  */
 import { isObject } from '../../../base/index.ts'
 import type { RaftFrame } from './messages.ts'
@@ -56,8 +56,8 @@ const ENTRY = {
 } as const
 
 /**
- * Undefined: it is none.
- * @throws SyntaxError when it is not even JSON
+ * Parses a message. Returns undefined if it is not a valid Raft message.
+ * @throws {SyntaxError} If the text is not JSON.
  */
 export function readFrame(text: string): RaftFrame | undefined {
   const frame: unknown = JSON.parse(text)

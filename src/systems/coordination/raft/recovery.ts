@@ -1,4 +1,4 @@
-/** What one member goes on with when most others are lost for good. */
+/** Lets one member continue alone after a majority of the members has been permanently lost. */
 import { CoordinationInputError } from '../../../wire/index.ts'
 import type { CoordinationMachine } from '../state-machine.ts'
 import { nodeOf } from './bootstrap.ts'
@@ -9,14 +9,15 @@ import type { Members, Snapshot } from './messages.ts'
 export interface RecoveryQuestion {
   readonly self: string
   readonly member: Pick<Member, 'leader' | 'members'>
-  /** Nodes whose members are given up. */
+  /** The nodes whose members are declared lost. */
   readonly lost: readonly string[]
   readonly isConnected: (node: string) => boolean
 }
 
 /**
- * Two groups would each give away the same lock.
- * @throws CoordinationInputError
+ * Checks that a recovery is safe. If the old group could still work, there would be two groups that
+ * both grant the same lock.
+ * @throws {CoordinationInputError} If the recovery must be refused.
  */
 export function checkRecovery({ isConnected, lost, member, self }: RecoveryQuestion): void {
   const refuse = (why: string): never => {
@@ -39,8 +40,9 @@ export function checkRecovery({ isConnected, lost, member, self }: RecoveryQuest
 }
 
 /**
- * The state of a group of one: all that this member has. Entries of which it does not know whether
- * they were committed are kept, since a member that is lost may have acknowledged them.
+ * Builds the initial state of the new single-member group from everything that this member has.
+ * Entries that may not have been committed are applied too, because a lost member may have
+ * acknowledged them.
  */
 export function survivingSnapshot(
   { log, term }: Pick<Member, 'log' | 'term'>,
@@ -50,7 +52,7 @@ export function survivingSnapshot(
 ): Snapshot {
   for (const { command, index, type } of log.from(appliedIndex + 1))
     if (type === 'command') machine.apply(command, index)
-  // The lost ones may have gone on further.
+  // The lost members may have issued higher revisions, so jump ahead of them.
   machine.raise(machine.revision)
   return { index: log.lastIndex + 1, term: term + 1, members, state: machine.save() }
 }

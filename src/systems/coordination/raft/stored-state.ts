@@ -1,12 +1,12 @@
-/** What a member has on its disk, and what it changes there. */
+/** A member's persistent state, and the writes that change it. */
 import type { Entry } from './log.ts'
 import type { Members, Snapshot } from './messages.ts'
 
-/** What a member has stored; as it is given to a new one after a restart. */
+/** A member's persistent state, as it is passed to a new `Member` after a restart. */
 export interface StoredState {
   readonly term: number
   readonly votedFor: string | null
-  /** As the group was founded. */
+  /** The membership with which the group was founded. */
   readonly members: Members
   readonly snapshot: Snapshot | undefined
   readonly entries: readonly Entry[]
@@ -15,11 +15,11 @@ export interface StoredState {
 export interface RaftWrite {
   readonly term: number
   readonly votedFor: string | null
-  /** All entries from here on are replaced; undefined: the log stays. */
+  /** All entries from this index on are replaced. If it is undefined, the log is unchanged. */
   readonly from: number | undefined
   readonly entries: readonly Entry[]
-  /** Covers all before `from`. */
+  /** A new snapshot to store. It covers all entries before `from`. */
   readonly snapshot: Snapshot | undefined
-  /** The log has given up all entries up to here. */
+  /** The log has discarded all entries up to this index. */
   readonly coveredIndex: number
 }

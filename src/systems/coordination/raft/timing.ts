@@ -1,31 +1,43 @@
-/** When members of a group lose patience, and how much they send at once. */
+/** The timeouts of a group's members, and the limits on how much they send at once. */
 import type { Random } from '../../../base/index.ts'
 
 export interface Timing {
   readonly heartbeatMs: number
-  /** Entries of one request. */
+  /** The maximum number of entries in one request. */
   readonly entriesMax: number
-  /** Requests that a follower may have without an answer. */
+  /** The maximum number of unanswered requests per follower. */
   readonly inflightMax: number
-  /** Characters of a snapshot in one message. */
+  /** The maximum size of one snapshot part, in characters. */
   readonly snapshotPartMax: number
-  /** Until a follower that hears nothing stands for election: chance decides between the two. */
+  /**
+   * The range from which the election timeout is chosen at random. A follower that hears from no
+   * leader for that long starts an election.
+   */
   readonly electionMinMs: number
   readonly electionMaxMs: number
-  /** Added to every such wait of this member. */
+  /** A fixed amount added to each of this member's election timeouts. */
   readonly biasMs: number
   /**
-   * A member that heard from its leader this recently lets nobody else take over; 0: it always
-   * does.
+   * A member that has heard from its leader within this time refuses to vote for another candidate.
+   * A value of 0 turns this off.
    */
   readonly liveLeaderMs: number
-  /** How long a candidate has to get its votes, and a successor to take over. */
+  /** How long a candidate has to collect its votes, and how long a successor has to take over. */
   readonly voteTimeoutMs: number
-  /** Between two elections that a member begins, after so many in a row that it did not win. */
+  /**
+   * Returns the minimum interval between two elections that a member starts, after it has lost
+   * `failures` elections in a row.
+   */
   backOffMs(failures: number): number
-  /** How long a leader waits for the answer to that many entries before it sends the same again. */
+  /**
+   * Returns how long a leader waits for the answer to a request with this many entries before it
+   * sends them again.
+   */
   answerTimeoutMs(entries: number): number
-  /** How long a leader that has led for `ledMs` stays without answers of a majority. */
+  /**
+   * Returns how long a leader that has led for `ledMs` may go without answers from a majority
+   * before it steps down.
+   */
   quorumTimeoutMs(ledMs: number): number
 }
 
@@ -37,7 +49,8 @@ export const TIMING: Timing = {
   electionMinMs: 600,
   electionMaxMs: 1_200,
   biasMs: 0,
-  // Less than the shortest wait: followers hear from their leader at slightly different times.
+  // This is less than the shortest election timeout, because followers hear from their leader at
+  // slightly different times.
   liveLeaderMs: 500,
   voteTimeoutMs: 600,
   backOffMs: () => 0,

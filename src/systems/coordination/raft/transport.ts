@@ -1,7 +1,7 @@
 /**
- * Carries the messages of members of the coordination group as control messages of the fabric. They
- * are addressed to ids of members, which change with their storage: a node that came back with an
- * empty one gets no messages for its former member.
+ * Carries the messages of the coordination group's members as control messages of the fabric.
+ * Messages are addressed to member ids, which change with the storage. A node that comes back with
+ * an empty storage therefore accepts no messages meant for its former member.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import type { MessageRouter } from '../../../fabric/index.ts'
@@ -14,7 +14,7 @@ export const COORDINATION_TOPICS = 'mpreg.coordination.'
 export class RaftTransport {
   readonly #log: LogScope
   readonly #router: Pick<MessageRouter, 'send'>
-  /** What the ids of messages begin with. */
+  /** The prefix of all message ids. */
   readonly #run: string
   #sent = 0
 
@@ -24,7 +24,10 @@ export class RaftTransport {
     this.#run = `raft_${random.ulid()}`
   }
 
-  /** @param node its URL. A lost message is not repeated here: Raft does that */
+  /**
+   * Sends a message. A lost message is not retried here, because Raft does that itself.
+   * @param node The URL of the target node.
+   */
   send(node: string, frame: RaftFrame): void {
     if (this.#log.debugOn) this.#log.debug(`${nameOf(frame)} target=${node}`)
     const id = `${this.#run}_${++this.#sent}`
@@ -33,7 +36,7 @@ export class RaftTransport {
     this.#router.send({ id, topic, type: 'control', payload }, { node })
   }
 
-  /** Undefined: it is no message of a group. */
+  /** Decodes a message. Returns undefined if it is not a valid Raft message. */
   read(message: FabricMessage): RaftFrame | undefined {
     let problem = 'no message of a group'
     try {

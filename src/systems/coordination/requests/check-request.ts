@@ -1,15 +1,17 @@
-/** What a request may hold, whether a program beside the node makes it or a client. */
+/**
+ * Validates requests, whether they come from a client or from an application in the node's process.
+ */
 import { CoordinationInputError } from '../../../wire/index.ts'
 import type { CoordinationRequest } from './requests.ts'
 
-/** Characters. */
+/** The maximum lengths of a name and of a value, in characters. */
 const NAME_MAX = 1_024
 const VALUE_MAX = 1024 * 1024
-/** Of one write. */
+/** The maximum number of keys in one write. */
 const KEYS_MAX = 1_000
 const LEASE_MS = { min: 1_000, max: 3_600_000 }
 
-/** @throws CoordinationInputError */
+/** @throws {CoordinationInputError} If the request is invalid. */
 export function checkRequest(request: CoordinationRequest): void {
   switch (request.ask) {
     case 'get':

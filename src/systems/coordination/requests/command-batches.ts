@@ -1,6 +1,6 @@
 /**
- * Commands on their way to the log. Those of one turn of the event loop share an entry, since each
- * entry costs every member more than a command does.
+ * Batches commands for the log. Commands submitted in the same turn of the event loop share one
+ * entry, because an entry costs every member more than a command does.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Group } from '../raft/group.ts'
@@ -13,7 +13,8 @@ interface Pending {
 }
 
 /**
- * Characters after which an entry takes no more commands: a long one delays those that follow it.
+ * The size, in characters, at which an entry takes no more commands. A long entry delays those that
+ * follow it.
  */
 const ENTRY_MAX = 64 * 1024
 
@@ -21,10 +22,11 @@ export class CommandBatches {
   readonly #env: Pick<Env, 'random'>
   readonly #group: Pick<Group<readonly Result[]>, 'submit'>
   #pending: Pending[] = []
-  /** Characters of the pending commands. */
+  /** The total size of the pending commands, in characters. */
   #size = 0
   /**
-   * The shortest of their timeouts. Callers with a longer one ask again, as after any lost answer.
+   * The shortest timeout among the pending commands. Callers with a longer timeout retry, as they
+   * do after any lost answer.
    */
   #timeoutMs = Number.POSITIVE_INFINITY
 
@@ -33,7 +35,7 @@ export class CommandBatches {
     this.#group = group
   }
 
-  /** Resolves and rejects as `Group.submit` does. */
+  /** Adds a command to the current batch. Resolves and rejects as `Group.submit` does. */
   submit(command: Command, timeoutMs: number): Promise<Result> {
     return new Promise((resolve, reject) => {
       const text = JSON.stringify(command)

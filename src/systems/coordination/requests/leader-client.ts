@@ -1,6 +1,6 @@
 /**
- * Brings a request to the leader of the coordination group, wherever that is now, until it is
- * answered or its time is over.
+ * Delivers a request to the current leader of the coordination group, and retries until it is
+ * answered or times out.
  */
 import type { Env } from '../../../base/index.ts'
 import { NoMajorityError, OutcomeUnknownError } from '../../../wire/index.ts'
@@ -10,7 +10,7 @@ import { checkRequest } from './check-request.ts'
 import type { OtherMembers } from './other-members.ts'
 import type { AnswerTo, CoordinationRequest } from './requests.ts'
 
-/** The member of this node. It may lead itself. */
+/** This node's member, which may itself be the leader. */
 type OwnMember = Pick<
   CoordinationMember,
   'answer' | 'isStopped' | 'leader' | 'node' | 'unreachable'
@@ -21,26 +21,29 @@ export type Ask = <Request extends CoordinationRequest>(
   timeoutMs: number,
 ) => Promise<AnswerTo<Request>>
 
-/** Between two attempts. An election takes about a second. */
+/** The pause between two attempts. An election takes about a second. */
 const RETRY_MS = 50
-/** Reserved for the way back of the answer. */
+/** The time reserved for the answer to travel back. */
 const ANSWER_MS = 200
 /**
- * Requests that may have changed something although no answer came. All others only read, or are
- * safe to repeat.
+ * The requests that may have changed something even if no answer arrived. All others only read, or
+ * are safe to repeat.
  */
 const CHANGES: ReadonlySet<CoordinationRequest['ask']> = new Set(['write', 'release', 'replace'])
 
 /**
- * @returns sends a request, and repeats it while there is no leader: each change has an id, and
- *   counts once
+ * @returns A function that sends a request and retries while there is no leader. Each write has an
+ *   id, so it is applied only once.
  */
 export function createLeaderClient(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
   member: OwnMember,
   others: Pick<OtherMembers, 'callLeader'>,
 ): Ask {
-  /** @returns the answer, or why there was none */
+  /**
+   * Makes one attempt.
+   * @returns The answer, or the error that explains why there was none.
+   */
   async function attempt(
     request: CoordinationRequest,
     timeoutMs: number,
@@ -62,10 +65,10 @@ export function createLeaderClient(
   return async (request, timeoutMs) => {
     checkRequest(request)
     const deadlineMs = clock.monotonic() + timeoutMs
-    /** Of the first attempt that may have changed something. */
+    /** The error of the first attempt that may have changed something. */
     let unknown: OutcomeUnknownError | undefined
     do {
-      // Further attempts would keep the process alive.
+      // Give up once the node has stopped, because further attempts would keep the process alive.
       if (member.isStopped)
         throw unknown !== undefined && CHANGES.has(request.ask) ? unknown : new NodeStoppedError()
       const leftMs = Math.max(ANSWER_MS, deadlineMs - clock.monotonic() - ANSWER_MS)

@@ -1,6 +1,7 @@
 /**
- * Requests that only the leader of the coordination group answers: values, locks and their leases,
- * and changes of members. Other nodes pass theirs on to it (leader-client.ts).
+ * Handles the requests that only the leader of the coordination group answers: values, locks and
+ * their leases, and membership changes. Other nodes forward their requests to the leader (see
+ * leader-client.ts).
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import { CoordinationInputError, HistoryGoneError } from '../../../wire/index.ts'
@@ -16,21 +17,23 @@ import { Waiters } from './waiters.ts'
 
 type RequestTo<Ask extends CoordinationRequest['ask']> = Extract<CoordinationRequest, { ask: Ask }>
 type AnyAnswer = CoordinationAnswers[keyof CoordinationAnswers]
-/** Those that change nothing in the log. */
+/** The requests that add nothing to the log. */
 type ReadRequest = RequestTo<'get' | 'list' | 'backup' | 'lock' | 'renew' | 'watch'>
 
-/** Reserved for the way back of the answer. */
+/** The time reserved for the answer to travel back. */
 const ANSWER_MS = 200
 /**
- * Characters of values or changes in one answer: a longer one would delay heartbeats, and may
- * exceed the limit of a link.
+ * The maximum size of the values or changes in one answer, in characters. A longer answer would
+ * delay heartbeats and could exceed the link's message limit.
  */
 const PAGE_SIZE = 512 * 1024
-/** Between two attempts of a write that waits for pending commands. */
+/** The pause between two attempts of a write that is waiting for pending commands. */
 const RETRY_MS = 10
-/** How long the release of an expired lock may take before it is tried again. */
+/** How long the release of an expired lock may take before it is retried. */
 const RELEASE_MS = 5_000
-/** What watches wait for; a lock's waiters have `placeKey`. */
+/**
+ * The subject that watch requests wait on. Requests for a lock wait on their `placeKey` instead.
+ */
 const VALUES = 'values'
 
 export class LeaderService {
@@ -54,7 +57,8 @@ export class LeaderService {
   }
 
   /**
-   * @throws NotLeaderError, OutcomeUnknownError and those of the request (by way of the promise)
+   * Answers a request. Rejects with `NotLeaderError`, `OutcomeUnknownError`, or an error specific
+   * to the request.
    */
   async answer(request: CoordinationRequest, timeoutMs: number): Promise<AnyAnswer> {
     switch (request.ask) {
@@ -80,7 +84,7 @@ export class LeaderService {
     }
   }
 
-  /** Called after entries were applied, or the leader changed. */
+  /** Called after entries were applied or the leader changed. */
   changed(): void {
     const wasLeading = this.#isLeading
     this.#isLeading = this.#group.member.role === 'leader'
@@ -105,8 +109,7 @@ export class LeaderService {
     this.#waiters.endAll()
   }
 
-  // ── Values
-  // ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Values ---
 
   async #write(
     request: RequestTo<'write'>,
@@ -123,7 +126,10 @@ export class LeaderService {
     return result as CoordinationAnswers['write']
   }
 
-  /** In a full group, new values may still take the room of those that they replace. */
+  /**
+   * Retries a write that found the table full. New values may still use the space of the values
+   * that they replace.
+   */
   async #replaceValues(request: RequestTo<'write'>, deadlineMs: number): Promise<Result> {
     for (;;) {
       const known = this.#machine.resultOf(valuesId(request.id))
@@ -135,8 +141,8 @@ export class LeaderService {
       const leftMs = deadlineMs - this.#env.clock.monotonic()
       if (commands === undefined || leftMs <= 0) return { full: true }
       if (commands !== 'later') {
-        // Not by way of the batches: no other command may come between the state that was examined
-        // and this entry.
+        // Bypass the batching, because no other command may come between the state that was
+        // examined and this entry.
         const text = JSON.stringify(commands)
         const [room, values] = await this.#group.submit(text, this.#env.random.ulid(), leftMs)
         return (room !== undefined && 'refused' in room ? room : values) as Result
@@ -147,8 +153,8 @@ export class LeaderService {
 
   async #read(request: ReadRequest, timeoutMs: number): Promise<AnyAnswer> {
     const deadlineMs = this.#deadline(timeoutMs)
-    // Without a majority that still follows it, this member may have been replaced as the leader
-    // and not know it.
+    // Confirm with a majority first, because this member may have been replaced as the leader
+    // without knowing it.
     await this.#group.readBarrier(timeoutMs)
     switch (request.ask) {
       case 'get':
@@ -170,7 +176,8 @@ export class LeaderService {
     { after, prefix, waitMs }: RequestTo<'watch'>,
     deadlineMs: number,
   ): Promise<CoordinationAnswers['watch']> {
-    // Rises while this waits, so that no change is examined twice. The caller continues from it.
+    // This revision advances during the wait, so that no change is examined twice. The caller
+    // continues from it.
     let seen = after
     const nextChanges = () => {
       const { isLast, items: changes } = this.#changesAfter(seen, prefix, PAGE_SIZE)
@@ -185,7 +192,7 @@ export class LeaderService {
 
   #listPage({ after, prefix }: RequestTo<'list'>): CoordinationAnswers['list'] {
     const { keyValues, revision } = this.#machine
-    // Members and clients of earlier releases expect all at once.
+    // Members and clients of earlier releases expect all values in one answer.
     if (after === undefined) return { values: keyValues.list(prefix), revision, next: null }
     const { isLast, items: values } = keyValues.page(prefix, after, PAGE_SIZE)
     return { values, revision, next: nextAfter(values, isLast) }
@@ -213,8 +220,7 @@ export class LeaderService {
     )
   }
 
-  // ── Locks
-  // ───────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Locks ---
 
   async #acquire(
     request: RequestTo<'acquire'>,
@@ -233,12 +239,12 @@ export class LeaderService {
           `lock ${name} is refused: too many locks, or too many who wait for it`,
         )
     } else {
-      // A repeated request changes nothing and needs no entry. This member only has to be the
-      // leader still.
+      // A repeated request changes nothing and needs no log entry. It is enough to confirm that
+      // this member is still the leader.
       await this.#group.readBarrier(timeoutMs)
     }
-    // Asking again renews the lease. If it has expired, the place is about to be released, and the
-    // next request gets a new one.
+    // A repeated request renews the lease. If the lease has expired, the place is about to be
+    // released, and the next request gets a new one.
     if (!this.#leases.renew(name, holder)) return { token: 0 }
     const token = await this.#waiters.until(
       placeKey(name, holder),
@@ -250,29 +256,28 @@ export class LeaderService {
   }
 
   /**
-   * The holder was silent for longer than its lease. It loses the lock on all members once this
-   * command is committed.
+   * Releases a place whose lease was not renewed in time. The holder loses the lock on all members
+   * once this command is committed.
    */
   #releaseExpired(name: string, holder: string): void {
     this.#log.info(`lease ended lock=${name} holder=${holder}`)
-    // Where this fails, the lease expires again, and the release is repeated.
+    // If this fails, the lease expires again and the release is retried.
     this.#commands.submit({ op: 'release', name, holder }, RELEASE_MS).catch(() => {})
   }
 
-  // ── Members
-  // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // --- Members ---
 
-  /** @param node null: the most up-to-date member */
+  /** @param node The node to transfer the leadership to, or null for the most up-to-date member. */
   #transferLeadership(node: string | null): boolean {
     const successor = this.#group.member.members.voters.find((id) => nodeOf(id) === node)
     return (node === null || successor !== undefined) && this.#group.transferLeadership(successor)
   }
 
   /**
-   * A node's member comes back with an empty storage and thus another id. The old id is removed
-   * first. Then the new one is added as a learner, which becomes a voter when it has caught up.
-   * Each call does the next step.
-   * @returns whether all is done
+   * Replaces a member that has come back with an empty storage and therefore a new id. The old id
+   * is removed first. Then the new one is added as a learner, which becomes a voter once it has
+   * caught up. Each call performs the next step.
+   * @returns Whether the replacement is complete.
    */
   #replaceMember({ isEmpty, member, node }: RequestTo<'replace'>): boolean {
     const { learners, voters } = this.#group.member.members
@@ -291,13 +296,19 @@ export class LeaderService {
     return this.#env.clock.monotonic() + timeoutMs
   }
 
-  /** How long a request may still wait: earlier steps may have taken much of its time. */
+  /**
+   * Returns how long a request may still wait, given that earlier steps may have used much of its
+   * time.
+   */
   #waitMs(wantedMs: number, deadlineMs: number): number {
     return Math.min(wantedMs, deadlineMs - this.#env.clock.monotonic() - ANSWER_MS)
   }
 }
 
-/** The last key of a page, after which the next one begins; null: it is the last page. */
+/**
+ * Returns the last key of a page, after which the next page begins, or null if this is the last
+ * page.
+ */
 function nextAfter(values: readonly KeyValue[], isLast: boolean): string | null {
   return isLast ? null : (values.at(-1)?.key ?? null)
 }

@@ -1,6 +1,6 @@
 /**
- * The other members of the coordination group, as this node reaches them: links to their nodes, and
- * calls of functions there.
+ * This node's access to the other members of the coordination group: the links to their nodes, and
+ * function calls on those nodes.
  */
 import { comparableNodeUrl, type Env } from '../../../base/index.ts'
 import { type Caller, ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -18,10 +18,10 @@ import { NotLeaderError } from '../errors.ts'
 import type { COORDINATION_FUNCTIONS } from '../functions/function-names.ts'
 import type { CoordinationRequest } from './requests.ts'
 
-/** The function by which a leader answers requests of other members. */
+/** The function through which a leader answers the requests of other members. */
 export const AT_LEADER = 'raft_at_leader'
 
-/** What `raft_at_leader` returns. */
+/** The result of `raft_at_leader`. */
 export interface LeaderAnswer {
   readonly value?: unknown
   /** Why the node could not answer as the leader. */
@@ -29,8 +29,8 @@ export interface LeaderAnswer {
 }
 
 /**
- * What `raft_member` returns: the id of a node's member, and whether its storage has nothing of any
- * group.
+ * The result of `raft_member`: the id of a node's member, and whether its storage has never been
+ * used by a group.
  */
 export interface MemberFound {
   readonly member: string
@@ -41,7 +41,7 @@ export class OtherMembers {
   readonly #env: Env
   readonly #caller: Caller
   #fabric: FabricHost | undefined
-  /** Each ends the wait for an answer of a leader that was replaced. */
+  /** Callbacks that each end the wait for an answer from a leader that has been replaced. */
   readonly #abandon = new Set<() => void>()
 
   constructor(env: Env, clusterId: string) {
@@ -53,20 +53,23 @@ export class OtherMembers {
     this.#fabric = fabric
   }
 
-  /** Whether a connection is a link to a node, and not to a client. */
+  /** Returns whether a connection is a link to another node rather than to a client. */
   isLink(connectionId: string): boolean {
     return this.#fabric?.links.isConnected(connectionId) === true
   }
 
-  /** @param node its URL in normal form; links go by the ids of nodes */
+  /**
+   * @param node The node's normalized URL, which is resolved to the node id that identifies its
+   *   link.
+   */
   isLinked(node: string): boolean {
     const { links, peers } = this.#fabric ?? {}
     return peers !== undefined && links?.isConnected(peers.resolve(node)) === true
   }
 
   /**
-   * Whether a linked node is one of the Python implementation: those announce no extension of the
-   * protocol.
+   * Returns whether a linked node is a Python node, which is recognized by announcing no protocol
+   * extensions.
    */
   isPython(node: string): boolean {
     const { links, peers } = this.#fabric ?? {}
@@ -74,8 +77,8 @@ export class OtherMembers {
   }
 
   /**
-   * Calls a function of another member's node.
-   * @throws NotLeaderError if the node does not offer it (by way of the promise)
+   * Calls a function on another member's node. Rejects with `NotLeaderError` if the node does not
+   * offer the function.
    */
   async call(
     node: string,
@@ -98,7 +101,7 @@ export class OtherMembers {
     return value
   }
 
-  /** Has the leader on another node answer a request. */
+  /** Forwards a request to the leader on another node. */
   async callLeader(
     node: string,
     request: CoordinationRequest,
@@ -111,23 +114,23 @@ export class OtherMembers {
     } catch (error) {
       if (error instanceof NotLeaderError) throw error
       const known = coordinationError(error)
-      // The request is wrong, so it must not be repeated.
+      // The request itself is invalid, so it must not be retried.
       if (known instanceof CoordinationInputError || known instanceof HistoryGoneError) throw known
-      // The node may have crashed after it had made the change.
+      // The node may have crashed after making the change.
       throw new OutcomeUnknownError(`${node} did not answer`, { cause: error })
     }
     if (answer.moved !== undefined) throw new OutcomeUnknownError(answer.moved)
     return answer.value
   }
 
-  /** Called when a new leader is known. Nobody waits for the former one any more. */
+  /** Called when the leader changes. Ends all waits for answers from the former leader. */
   leaderChanged(): void {
     for (const abandon of [...this.#abandon]) abandon()
   }
 
   /**
-   * A leader whose process hangs does not answer while its link stays. The wait ends when the
-   * others elect a new one.
+   * Waits for an answer only while the node is the leader. A frozen leader keeps its link but never
+   * answers, so the wait ends when the others elect a new one.
    */
   #whileItLeads(node: string, answer: Promise<unknown>): Promise<unknown> {
     return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** What a coordination group is asked, in the form in which a member passes it on to its leader. */
+/** A request to the coordination group, in the form in which a member forwards it to the leader. */
 
 import type { KeyChange, KeyCondition, KeyValue } from '../key-values/key-value-table.ts'
 import type { Lock } from '../locks/locks.ts'
@@ -6,7 +6,10 @@ import type { CommandTo } from '../state-machine.ts'
 
 export type CoordinationRequest =
   | { readonly ask: 'get'; readonly key: string }
-  /** `after`: the last key of the page before, or empty for the first page; absent: all at once. */
+  /**
+   * `after` is the last key of the previous page, or empty for the first page. If it is absent, all
+   * values are returned at once.
+   */
   | { readonly ask: 'list'; readonly prefix: string; readonly after?: string }
   | ({ readonly ask: 'write' } & Omit<CommandTo<'write'>, 'op'>)
   | {
@@ -19,7 +22,7 @@ export type CoordinationRequest =
   | { readonly ask: 'renew'; readonly name: string; readonly holder: string }
   | { readonly ask: 'release'; readonly name: string; readonly holder: string }
   | { readonly ask: 'lock'; readonly name: string }
-  /** `isEmpty`: its storage has nothing of any group. */
+  /** `isEmpty` says that the member's storage has never been used by a group. */
   | {
       readonly ask: 'replace'
       readonly node: string
@@ -34,18 +37,18 @@ export interface ListPage {
   readonly values: readonly KeyValue[]
   readonly revision: number
   /**
-   * The last key of this page. Null: there are no more; absent: a leader of an earlier release has
-   * answered with all values.
+   * The last key of this page, or null if there are no more pages. It is absent if a leader of an
+   * earlier release answered with all values.
    */
   readonly next?: string | null
 }
 
 export interface BackupPage {
   readonly values: readonly (readonly [key: string, value: string])[]
-  /** The last key of this page; null: there are no more. */
+  /** The last key of this page, or null if there are no more pages. */
   readonly next: string | null
   readonly revision: number
-  /** Of the last page: what has changed after `since`. */
+  /** The changes made after `since`. Only the last page has any. */
   readonly changes: readonly (readonly [key: string, value: string | null])[]
 }
 
@@ -54,13 +57,13 @@ export interface CoordinationAnswers {
   readonly list: ListPage
   readonly write: { readonly revision: number } | { readonly refused: KeyCondition }
   readonly watch: { readonly changes: readonly KeyChange[]; readonly revision: number }
-  /** `token` 0: it still waits. */
+  /** A `token` of 0 means that the requester is still waiting. */
   readonly acquire: { readonly token: number }
-  /** False: it neither holds the lock nor waits for it. */
+  /** False if the requester neither holds the lock nor is waiting for it. */
   readonly renew: boolean
   readonly release: boolean
   readonly lock: Lock | null
-  /** False: under way, ask again. */
+  /** False if the replacement is still in progress and the request should be repeated. */
   readonly replace: boolean
   readonly hand_over: boolean
   readonly backup: BackupPage

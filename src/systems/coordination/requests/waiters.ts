@@ -1,9 +1,12 @@
-/** Requests that wait until the state of the group has changed. */
+/** Holds requests that are waiting for the group's state to change. */
 import type { Timers } from '../../../base/index.ts'
 
 export class Waiters {
   readonly #timers: Timers
-  /** By what they wait for. Each tries again when it is called; `true` ends it with what it has. */
+  /**
+   * The waiters, by the subject that they wait on. Calling a waiter makes it check again. Calling
+   * it with `true` ends the wait with the fallback value.
+   */
   readonly #waiters = new Map<string, Set<(isOver: boolean) => void>>()
 
   constructor(timers: Timers) {
@@ -11,8 +14,8 @@ export class Waiters {
   }
 
   /**
-   * Resolves with what `find` returns, or with `otherwise` after `waitMs`, or as soon as this
-   * member stops leading.
+   * Resolves with the first defined result of `find`. Resolves with the result of `otherwise` after
+   * `waitMs`, or as soon as this member is no longer the leader.
    */
   until<T>(
     subject: string,
@@ -29,7 +32,7 @@ export class Waiters {
           if (value === undefined) return
           resolve(value)
         } catch (error) {
-          // Only this request fails, and not the member that has applied the change.
+          // Fail only this request. The error must not reach the member that applied the change.
           reject(error)
         }
         cancel()

@@ -1,8 +1,8 @@
 /**
- * Where a member's log and snapshots are: in a journal of their own if the storage has journals,
- * and otherwise in the database of the node. A log that an earlier release has written to the
- * database moves to a journal once. After that the earlier release must refuse to start with it,
- * since it would have forgotten votes.
+ * Locates a member's log and snapshots. They are in a dedicated journal if the storage supports
+ * journals, and otherwise in the node's database. A log that an earlier release wrote to the
+ * database is migrated to a journal once. After that the earlier release must refuse to start with
+ * this storage, because it would have forgotten votes.
  */
 import type { LogScope } from '../../../base/index.ts'
 import type { Journal, LogStore, Promised, StateStorage } from '../../../storage/index.ts'
@@ -12,34 +12,38 @@ import { type LogState, logStateOf } from './log-state.ts'
 export interface LogLocation {
   readonly logs: Promised<LogStore>
   readonly snapshots: Snapshots
-  /** Of its file; undefined: it has none of its own. */
+  /** The path of the log's file, or undefined if the log has no file of its own. */
   readonly path?: string
-  /** Why writes wait; undefined: they do not. */
+  /** Returns why writes are blocked, or undefined if they are not. */
   readonly trouble?: Journal['trouble']
 }
 
-/** Texts of snapshots, by the last entry that they cover. */
+/** Stores the texts of snapshots, keyed by the index of the last entry that each covers. */
 export interface Snapshots {
   get(index: number): Promise<string | undefined>
   put(index: number, text: string): Promise<void>
-  /** Gives up one that has a newer one after it. */
+  /** Removes a snapshot that a newer one has replaced. */
   remove(index: number): Promise<void>
 }
 
-/** State of a log that has moved. Earlier releases refuse its format. */
+/**
+ * The state left in the database after the log has been migrated. Earlier releases refuse its
+ * format.
+ */
 const MOVED = '{"format":2}'
 /**
- * State of a journal before there is a member; without any, the journal is not the one that the log
- * has moved to.
+ * The state of a journal that has no member yet. A journal with no state at all cannot be the one
+ * that the log was migrated to.
  */
 export const NO_MEMBER = ''
 const NAMESPACE = 'mpreg:raft'
 const PAGE = 1_000
 
 /**
- * @param mayBeginAnew where the journal is gone, the member is a new one: its name is, too, so that
- *   it can not vote again in place of the old one
- * @throws DamagedMemberError, StorageError (by way of the promise)
+ * Opens a member's log, and migrates it if necessary. Rejects with `DamagedMemberError` or
+ * `StorageError`.
+ * @param mayBeginAnew Whether to start as a new member if the journal is missing. The new member
+ *   gets a new id, so it cannot vote a second time in place of the old one.
  */
 export async function openLogLocation(
   storage: StateStorage,
@@ -64,7 +68,8 @@ export async function openLogLocation(
 
   if (state === null) {
     if (left !== undefined) {
-      // An earlier release must not go on with a log while it moves.
+      // Change the format first, so that an earlier release cannot use the log during the
+      // migration.
       await before.logs.write(log, { entries: [], state: JSON.stringify({ ...left, format: 2 }) })
       await move(before, location, log, left)
       report.info(`log moved path=${path}`)
@@ -91,7 +96,10 @@ export async function openLogLocation(
   return location
 }
 
-/** What is only begun has no state yet, and is done again. */
+/**
+ * Copies a log to its new location. The state is written last, so an interrupted migration is
+ * simply repeated.
+ */
 async function move(
   from: LogLocation,
   to: LogLocation,
@@ -136,7 +144,7 @@ function snapshotsByKey({ keys }: Pick<StateStorage, 'keys'>, group: string): Sn
   }
 }
 
-/** Each is an entry, after the index that it covers. */
+/** Stores each snapshot as an entry of a log, prefixed with the last index that it covers. */
 function snapshotsInLog(logs: Promised<LogStore>, log: string): Snapshots {
   return {
     async get(index) {

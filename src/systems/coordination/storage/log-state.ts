@@ -1,6 +1,6 @@
 /**
- * What is written with each change of a stored log: all that a member must not forget, apart from
- * entries and the text of its snapshot.
+ * The record that is written with each change of a stored log. It holds everything that a member
+ * must remember, except for the entries and the snapshot's text.
  */
 import { DamagedMemberError } from '../errors.ts'
 import type { Members, Snapshot } from '../raft/messages.ts'
@@ -11,14 +11,20 @@ export interface LogState {
   readonly term: number
   readonly votedFor: string | null
   readonly members: Members
-  /** Index of an entry less its position. */
+  /** An entry's Raft index minus its position in the stored log. */
   readonly offset: number
   readonly snapshot: Omit<Snapshot, 'state'> | null
-  /** The log has given up all entries up to here. Absent: those that the snapshot covers. */
+  /**
+   * The log has discarded all entries up to this index. If it is absent, the log has discarded
+   * those that the snapshot covers.
+   */
   readonly coveredIndex?: number
 }
 
-/** @throws DamagedMemberError */
+/**
+ * Parses a stored log state.
+ * @throws {DamagedMemberError} If the text cannot be parsed or has an unsupported format.
+ */
 export function logStateOf(text: string, formats: readonly number[] = [1]): LogState {
   let state: Partial<LogState>
   try {

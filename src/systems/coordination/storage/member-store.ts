@@ -1,7 +1,8 @@
 /**
- * The persistent state of a Raft member (figure 2 of the paper): log, term and vote, which are
- * written together, and the newest snapshot. Where a snapshot of the leader ends after the stored
- * log, positions and indexes drift apart. `offset` in the stored state is the difference.
+ * The persistent state of a Raft member (figure 2 of the paper): the log, term and vote, which are
+ * written together, and the newest snapshot. When a snapshot from the leader extends past the end
+ * of the stored log, positions in the store no longer equal Raft indexes. `offset` in the stored
+ * state is the difference between them.
  */
 import type { LogScope } from '../../../base/index.ts'
 import { type LogBounds, type StateStorage, StorageError } from '../../../storage/index.ts'
@@ -13,22 +14,26 @@ import { type LogLocation, NO_MEMBER, openLogLocation } from './log-location.ts'
 import { type LogState, logStateOf } from './log-state.ts'
 
 export interface StoredMember extends StoredState {
-  /** Names this storage: a member that lost it comes back as another one. */
+  /**
+   * The member id, which also identifies this storage. A node that loses its storage comes back as
+   * a different member.
+   */
   readonly id: string
 }
 
-/** How entries and snapshots are written. */
+/** The format in which entries and snapshots are stored. */
 export interface StoredForm {
   textOf(entry: Entry): string
   /**
-   * @param index that it should have.
-   * @throws DamagedMemberError
+   * Decodes a stored entry.
+   * @param index The index that the entry must have.
+   * @throws {DamagedMemberError} If the entry is corrupt or has another index.
    */
   entryOf(text: string, index: number): Entry
   snapshotText(snapshot: Snapshot): string
   /**
-   * The state in a snapshot.
-   * @throws DamagedMemberError
+   * Extracts the state from a stored snapshot.
+   * @throws {DamagedMemberError} If the snapshot is corrupt.
    */
   stateOf(text: string): string
 }
@@ -46,14 +51,14 @@ export class MemberStore {
   readonly #group: string
   readonly #report: LogScope
   readonly #form: StoredForm
-  /** Name of the log in its location. */
+  /** The name of the log within its location. */
   readonly #log: string
-  /** Undefined before `load`. */
+  /** Undefined until `load` has been called. */
   #location: LogLocation | undefined
   #state: LogState | undefined
-  /** The state as it was written last. */
+  /** The text of the state that was written last. */
   #stateText = ''
-  /** Position after the last entry. */
+  /** The position after the last stored entry. */
   #next = 1
 
   constructor(storage: StateStorage, group: string, report: LogScope, form = OWN_FORM) {
@@ -64,15 +69,16 @@ export class MemberStore {
     this.#log = `raft/${group}`
   }
 
-  /** Why writes wait; undefined: they do not. */
+  /** Returns why writes are blocked, or undefined if they are not. */
   trouble(): string | undefined {
     return this.#location?.trouble?.()
   }
 
   /**
-   * Called before all others. Undefined: this storage never had a member.
-   * @param mayBeginAnew see {@link openLogLocation}
-   * @throws DamagedMemberError (by way of the promise)
+   * Loads the stored member, and must be called before any other method. Resolves to undefined if
+   * this storage has never had a member. Rejects with `DamagedMemberError` if the stored state is
+   * corrupt.
+   * @param mayBeginAnew See {@link openLogLocation}.
    */
   async load(mayBeginAnew = false): Promise<StoredMember | undefined> {
     try {
@@ -85,7 +91,8 @@ export class MemberStore {
           { cause: error },
           damageAdvice(error.message, 'that file'),
         )
-      // The node's other data is in other files, which may stay.
+      // Advise removing only the log's file. The node's other data is in other files, which can be
+      // kept.
       if (error instanceof DamagedMemberError && this.#location?.path !== undefined)
         throw new DamagedMemberError(
           error.damage,
@@ -98,7 +105,8 @@ export class MemberStore {
 
   /**
    * Stores a new member.
-   * @param snapshot with which it begins, in place of all that was stored before; default: nothing
+   * @param snapshot The snapshot that the member starts from, which replaces everything stored
+   *   before. By default the member starts empty.
    */
   async found(id: string, members: Members, snapshot?: Snapshot): Promise<StoredMember> {
     const { logs, snapshots } = this.#opened
@@ -165,7 +173,9 @@ export class MemberStore {
     return this.#location
   }
 
-  /** Leaves out a state that is stored already. */
+  /**
+   * Writes entries and the state. The state is omitted if it has not changed since the last write.
+   */
   async #writeLog(entries: readonly string[], from: number | undefined): Promise<LogBounds> {
     const text = JSON.stringify(this.#state)
     const bounds = await this.#opened.logs.write(this.#log, {
@@ -188,7 +198,7 @@ export class MemberStore {
     try {
       if (saved !== null) snapshot = await this.#readSnapshot(location, saved)
     } catch (error) {
-      // The member can do without it if the log still has all entries.
+      // A damaged snapshot can be ignored if the log still has all entries.
       if (!(error instanceof DamagedMemberError) || coveredIndex !== 0) throw error
       this.#report.warn(`${error.damage}: the whole log is applied instead`)
     }

@@ -1,14 +1,17 @@
 /**
- * How long the disk takes to keep what a member writes. Every change waits for it, and so do votes.
+ * Measures how long the disk takes to persist a member's writes. Every change and every vote waits
+ * for such a write.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { MemberStore } from './member-store.ts'
 
-/** Of the latest write in the average. */
+/** The weight of the latest write in the moving average. */
 const SHARE = 0.1
 
 export class TimedStore {
-  /** Of the latest writes; undefined: there were none. */
+  /**
+   * The moving average of the recent writes' durations, or undefined if there has been no write.
+   */
   averageMs: number | undefined
   readonly #store: Pick<MemberStore, 'write'>
   readonly #clock: Pick<Clock, 'monotonic'>
