@@ -188,3 +188,6 @@ export {
   type LogScopes,
 } from './scopes.ts'
 export * from './tracing/index.ts'
+export { groupRows, mergeCells } from './work/cells.ts'
+export { countOf, quantileMs } from './work/durations.ts'
+export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'

@@ -1,0 +1,73 @@
+/** Adds up cells and rows of the table of measurements, over time, labels or nodes. */
+import {
+  type Durations,
+  type ErrorCount,
+  LOSS_REASONS,
+  type WorkCell,
+  type WorkLabels,
+  type WorkRow,
+} from '../../wire/index.ts'
+import { mergeDurations } from './durations.ts'
+
+/** A cell keeps this many kinds of error. Its `failures` still counts all of them. */
+export const ERRORS_MAX = 5
+
+export function mergeCells(cells: readonly WorkCell[]): WorkCell {
+  const sum = (of: (cell: WorkCell) => number | undefined): number =>
+    cells.reduce((total, cell) => total + (of(cell) ?? 0), 0)
+  const merged = (of: (cell: WorkCell) => Durations | undefined): Durations | undefined => {
+    const present = cells.flatMap((cell) => of(cell) ?? [])
+    return present.length === 0 ? undefined : mergeDurations(present)
+  }
+  const losses = LOSS_REASONS.map((reason) => [
+    reason,
+    sum((cell) => cell.losses?.[reason]),
+  ]).filter(([, count]) => count !== 0)
+  const failures = sum((cell) => cell.failures)
+  const bytes = sum((cell) => cell.bytes)
+  const wait = merged((cell) => cell.wait)
+  const total = merged((cell) => cell.total)
+  // Where there were no nested calls, all of the time was own time.
+  const own = cells.some((cell) => cell.own) && merged((cell) => cell.own ?? cell.total)
+  return {
+    count: sum((cell) => cell.count),
+    ...(failures > 0 && { failures, errors: mergeErrors(cells) }),
+    ...(wait && { wait }),
+    ...(total && { total }),
+    ...(own && { own }),
+    ...(bytes > 0 && { bytes }),
+    ...(losses.length > 0 && { losses: Object.fromEntries(losses) }),
+  }
+}
+
+/**
+ * Merges the rows that agree in subject, operation and the labels to keep, and drops the other
+ * labels.
+ */
+export function groupRows(rows: Iterable<WorkRow>, keep: readonly (keyof WorkLabels)[]): WorkRow[] {
+  const kept = [...new Set(['operation' as const, ...keep])]
+  const groups = Map.groupBy(rows, ({ kind, labels, name }) =>
+    JSON.stringify([kind, name, ...kept.map((label) => labels[label])]),
+  )
+  return [...groups.values()].map((group) => {
+    const { kind, labels, name } = group[0] as WorkRow
+    const present = kept.filter((label) => labels[label] !== undefined)
+    return {
+      kind,
+      name,
+      labels: Object.fromEntries(present.map((label) => [label, labels[label]])),
+      cell: mergeCells(group.map(({ cell }) => cell)),
+    }
+  })
+}
+
+function mergeErrors(cells: readonly WorkCell[]): Record<string, ErrorCount> {
+  const errors = new Map<string, ErrorCount>()
+  for (const cell of cells) {
+    for (const [fingerprint, { count, example }] of Object.entries(cell.errors ?? {}))
+      errors.set(fingerprint, { count: count + (errors.get(fingerprint)?.count ?? 0), example })
+  }
+  return Object.fromEntries(
+    [...errors].sort(([, a], [, b]) => b.count - a.count).slice(0, ERRORS_MAX),
+  )
+}

@@ -1,0 +1,133 @@
+/**
+ * The table of measurements, as nodes exchange, store and serve it. Each unit of work is recorded
+ * once, on the node where it runs. Charts, Prometheus and the doctor all read these records.
+ */
+
+export const WORK_KINDS = [
+  'call',
+  'message',
+  'publication',
+  'lock',
+  'cache',
+  'connection',
+  'storage',
+] as const
+export type WorkKind = (typeof WORK_KINDS)[number]
+
+/** Stands for all the names, or values of a label, that did not fit into the table. */
+export const OTHER_WORK = '(other)'
+
+/**
+ * What is measured: a function, queue, topic, lock, cache namespace, program or storage operation.
+ */
+export interface WorkSubject {
+  readonly kind: WorkKind
+  readonly name: string
+}
+
+/** The dimensions by which a subject is broken down. A row has only those that apply to it. */
+export interface WorkLabels {
+  /**
+   * The step of the work, for kinds that have several: `send` or `handle` for a message, `publish`
+   * or `deliver` for a publication, `read` or `load` for the cache. Rows of different operations
+   * are never added up.
+   */
+  readonly operation?: string
+  /** The name of the node that recorded the row. */
+  readonly node?: string
+  /** The version of the function. */
+  readonly version?: string
+  /** The release of the application that did the work, if it names one. */
+  readonly release?: string
+  /** The program that did the work or asked for it, such as a consumer or a publisher. */
+  readonly program?: string
+  /**
+   * The work inside which this work was started, as `KIND:NAME`, such as `call:checkout` or
+   * `message:orders`. These labels are the edges of the call graph.
+   */
+  readonly caller?: string
+  /** The name of the node at which a call entered the fabric. */
+  readonly entry?: string
+  /** The fairness key of a message. */
+  readonly key?: string
+}
+
+/** Why work was not done, although the caller may have seen no error. */
+export const LOSS_REASONS = ['expired', 'dropped', 'refused', 'abandoned', 'no_subscriber'] as const
+export type LossReason = (typeof LOSS_REASONS)[number]
+
+/**
+ * A histogram of durations. All nodes use the same logarithmic buckets, so two histograms merge
+ * without loss.
+ */
+export interface Durations {
+  readonly sum_ms: number
+  /** Pairs of bucket index and count, by ascending index. Empty buckets are left out. */
+  readonly buckets: readonly (readonly [number, number])[]
+}
+
+export interface ErrorCount {
+  readonly count: number
+  /** One of the messages that have this fingerprint. */
+  readonly example: string
+}
+
+/** What happened to one row during an interval. A field that would be zero or empty is absent. */
+export interface WorkCell {
+  /** The operations that ended, including those that failed. Losses are not part of it. */
+  readonly count: number
+  readonly failures?: number
+  /** The most frequent failures, by a fingerprint that leaves out ids and numbers. */
+  readonly errors?: Readonly<Record<string, ErrorCount>>
+  /** The time before the work began, such as the time that a message spent in its queue. */
+  readonly wait?: Durations
+  /** The time from the beginning of the work to its end, or to the first part of a stream. */
+  readonly total?: Durations
+  /** The total time without nested calls. It is absent if no operation made a nested call. */
+  readonly own?: Durations
+  readonly bytes?: number
+  readonly losses?: Readonly<Partial<Record<LossReason, number>>>
+}
+
+export interface WorkRow extends WorkSubject {
+  readonly labels: WorkLabels
+  readonly cell: WorkCell
+}
+
+/** How much of a bounded resource is in use. */
+export interface ResourceReading {
+  /** The kind of resource, such as `file_descriptors` or `queue_capacity`. */
+  readonly resource: string
+  /** Tells instances of one kind apart, such as the name of a queue. */
+  readonly name?: string
+  readonly used: number
+  readonly limit: number
+  /** The setting or option that raises the limit. */
+  readonly setting?: string
+  /** The programs that use most of it, the largest first. */
+  readonly users?: readonly { readonly program: string; readonly used: number }[]
+}
+
+/** Everything that one node measured during one interval. */
+export interface WorkInterval {
+  /** Unix seconds. */
+  readonly start: number
+  readonly seconds: number
+  /** A subject without a row did no work in the interval. */
+  readonly rows: readonly WorkRow[]
+  /** Read at the end of the interval. */
+  readonly resources: readonly ResourceReading[]
+}
+
+/** An event that may explain why measurements moved. */
+export interface WorkChange {
+  /** Unix seconds. */
+  readonly at: number
+  readonly kind: 'version' | 'release' | 'setting' | 'start' | 'action'
+  /** A sentence for operators, such as "price.quote 1.1.0 started on api-2". */
+  readonly summary: string
+  /** The work that it touched directly. Without subjects, it touched all work with its labels. */
+  readonly subjects?: readonly WorkSubject[]
+  /** Where it happened, and the version or release that it brought. */
+  readonly labels: Pick<WorkLabels, 'node' | 'program' | 'release' | 'version'>
+}
