@@ -3,6 +3,7 @@
  * middleware.
  */
 import type { TraceSpan } from '../base/index.ts'
+import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
 /** The caller on whose behalf a request runs. */
@@ -140,6 +141,14 @@ export class RunningCall implements Call {
    * result.
    */
   reporter: Reporter | undefined
+  /** Where the call comes from. It is undefined if the node does not measure its work. */
+  origin: WorkOrigin | undefined
+  /** The row in which the call is recorded. It is set while a measured function runs here. */
+  meter: WorkMeter | undefined
+  /** When the function began, in monotonic milliseconds. */
+  startedMs = 0
+  /** When the call sent its first partial result, in monotonic milliseconds. */
+  firstPartMs: number | undefined
   readonly #fn: CalledFunction
   readonly #cancellation: Cancellation
   readonly #now: () => number
@@ -180,6 +189,20 @@ export class RunningCall implements Call {
 
   report(part: unknown): Promise<void> {
     return this.reporter === undefined ? TAKEN : this.reporter.part(part)
+  }
+
+  /**
+   * Sets the {@link reporter}, and notes when it gets the first part, from here or another node.
+   */
+  reportTo(reporter: Reporter | undefined): void {
+    this.reporter = reporter && {
+      takesParts: reporter.takesParts,
+      progress: (progress) => reporter.progress(progress),
+      part: (value) => {
+        if (reporter.takesParts) this.firstPartMs ??= this.#now()
+        return reporter.part(value)
+      },
+    }
   }
 
   progress(percent: number, step?: string): void {

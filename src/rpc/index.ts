@@ -6,6 +6,7 @@
  */
 
 export { type Abortable, type Call, type Caller, RunningCall, unfollowed } from './call.ts'
+export { CallMeters } from './execution/call-meters.ts'
 export {
   Executor,
   type ExecutorOptions,

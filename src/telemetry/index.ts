@@ -190,4 +190,8 @@ export {
 export * from './tracing/index.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
 export { countOf, quantileMs } from './work/durations.ts'
+export { errorKind, foldIds } from './work/names.ts'
+export type { WorkOrigin, WorkOrigins } from './work/origins.ts'
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'
+export type { WorkMeter, WorkSeries } from './work/work-meter.ts'
+export { WorkTable } from './work/work-table.ts'

@@ -10,6 +10,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRealEnv, type Env, memberAt, realClock } from '../../base/index.ts'
 import { type Api, type Contract, contractRule, type WhereNamed } from '../../client/for-nodes.ts'
+import { ownProgram } from '../../platform/program-name.ts'
 import {
   camelCase,
   type OperatorInput,
@@ -204,6 +205,7 @@ async function assemble(
       network,
       machine,
       createMeters,
+      program: network === undefined ? ownProgram().program : undefined,
       contract,
       supervised,
     }),

@@ -178,6 +178,7 @@ export class RemoteCalls {
       },
       observer: {
         tracer,
+        origins: meters && this.#host.work.origins,
         onOutcome: meters && ((outcome) => meters.callEnded(outcome)),
         onRefused: ({ by, fun, reason, target }) =>
           refusals.record('remote_call', remoteCall(fun, target), reason, by),

@@ -4,8 +4,14 @@
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { Subscriber } from '../../pubsub/index.ts'
-import { logOncePer, type OncePer, type RefusalLedger } from '../../telemetry/index.ts'
-import { type Connection, SlowConsumerError } from '../../transport/index.ts'
+import {
+  logOncePer,
+  type OncePer,
+  type RefusalLedger,
+  type WorkOrigin,
+  type WorkTable,
+} from '../../telemetry/index.ts'
+import { type Connection, dialingProgram, SlowConsumerError } from '../../transport/index.ts'
 import type { Meters } from '../monitoring/meters.ts'
 
 /** A connection that was accepted and is open. */
@@ -36,6 +42,8 @@ export interface SessionRecordsDeps {
   readonly refusals: Pick<RefusalLedger, 'record'>
   /** Undefined if monitoring is disabled. */
   readonly meters: Pick<Meters, 'subscribed'> | undefined
+  /** Undefined if monitoring is disabled. */
+  readonly work: WorkTable | undefined
 }
 
 export interface FrameCounters {
@@ -81,6 +89,11 @@ export class SessionRecords {
     this.#once = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
   }
 
+  /** Returns the origin of a connection's work, or undefined if work is not measured. */
+  originOf(connection: Connection): WorkOrigin | undefined {
+    return this.#deps.work?.origins.of({ program: programOf(connection) })
+  }
+
   warnOnce(kind: string, label: string, line: string): void {
     this.#once.log(`${kind} ${label}`, (more) => this.log.warn(`${line}${more}`))
   }
@@ -98,4 +111,12 @@ export class SessionRecords {
     const { identity, remote } = session.connection
     refusals.record('slow_consumer', nodeId ?? identity.name ?? remote, 'dropped', error.message)
   }
+}
+
+/**
+ * Names the application behind a connection: as it calls itself, else by its credential, else by
+ * its host. The port is left out, because it changes with each connection.
+ */
+export function programOf({ headers, identity, remote }: Connection): string {
+  return dialingProgram(headers)?.program ?? identity.name ?? remote.replace(/:\d+$/, '')
 }

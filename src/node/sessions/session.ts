@@ -11,6 +11,7 @@ import { LinkedList, TokenBucket } from '../../base/index.ts'
 import type { AcceptedPeer } from '../../fabric/index.ts'
 import type { Subscriber } from '../../pubsub/index.ts'
 import { type Caller, RemoteCaller, type RequestSource } from '../../rpc/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
   type CloseInfo,
@@ -54,6 +55,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connection: Connection
   readonly inFlight = new LinkedList<object>()
   readonly connectedAt: number
+  readonly origin: WorkOrigin | undefined
   /** Takes the calls of a client, where the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
   readonly #deps: SessionDeps
@@ -70,6 +72,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.connection = connection
     this.connectedAt = deps.env.clock.wall()
     this.#deps = deps
+    this.origin = deps.records.originOf(connection)
     const { isAdmin, tenantId } = deps.visibility.viewers.identify(connection.headers)
     const name = connection.identity.name ?? null
     this.#caller = {

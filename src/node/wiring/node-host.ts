@@ -8,12 +8,25 @@ import type { Env, Tracer } from '../../base/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../fabric/index.ts'
 import { type Exchange, type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
 import type { FunctionNames } from '../../rpc/index.ts'
-import { type Absence, type CallMiddleware, Executor, Registry } from '../../rpc/index.ts'
+import {
+  type Absence,
+  CallMeters,
+  type CallMiddleware,
+  Executor,
+  Registry,
+} from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { journalsOf, type NodeStorage, StorageError } from '../../storage/index.ts'
-import { createRefusalLedger, type Diagnostics, type RefusalLedger } from '../../telemetry/index.ts'
+import {
+  createRefusalLedger,
+  type Diagnostics,
+  type RefusalLedger,
+  type WorkOrigin,
+  WorkTable,
+} from '../../telemetry/index.ts'
 import { namedSystems } from '../definitions.ts'
 import { Drain } from '../lifecycle/drain.ts'
+import { nodeName } from '../management/nodes/node-name.ts'
 import type { Meters, MetersDeps } from '../monitoring/meters.ts'
 import { machineViews } from '../multiprocess/machine-view.ts'
 import { createNodeStorage, type StoragePlace } from '../persistence/node-storage.ts'
@@ -41,6 +54,8 @@ export interface HostDeps {
   readonly nodeId: () => string
   /** A simulated machine, or undefined to use the real one. */
   readonly machine: Machine | undefined
+  /** The name of the application that embeds the node. A simulated node has none. */
+  readonly program: string | undefined
   /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
@@ -61,6 +76,8 @@ const OFFERED_MAX = ENTRIES_PER_OWNER_MAX - 20_000
  * of the largest message.
  */
 const RESULT_CHARACTERS_MAX = 128 * 1024 * 1024
+/** Other built-in functions are the node's own traffic, or are measured as another kind of work. */
+const MEASURED_BUILTINS: ReadonlySet<string> = new Set(['echo', 'echos'])
 
 export class NodeHost {
   readonly env: Env
@@ -80,6 +97,8 @@ export class NodeHost {
   readonly exchange: Exchange
   /** Undefined if monitoring is disabled. */
   readonly meters: Meters | undefined
+  /** The table of measurements. Work is recorded in it only if monitoring is enabled. */
+  readonly work: WorkTable
   readonly sessionRecords: SessionRecords
   readonly placement: FabricPlacement
   /** Decides whether a dotted name in a client's request is an alias. */
@@ -94,6 +113,8 @@ export class NodeHost {
   readonly executor: Executor
   readonly systems: Systems
   readonly drain: Drain
+  readonly #program: string | undefined
+  #ownOrigin: WorkOrigin | undefined
 
   constructor(deps: HostDeps) {
     const { declarations, env, settings } = deps
@@ -105,6 +126,8 @@ export class NodeHost {
     this.tracer = deps.tracer
     this.nodeId = deps.nodeId
     this.machine = deps.machine
+    this.#program = deps.program
+    this.work = new WorkTable(env, () => nodeName(settings.name, deps.nodeId()))
     this.storage = createNodeStorage(settings, deps.machine, () =>
       machineViews.get(settings)?.takeStorage(),
     )
@@ -136,6 +159,7 @@ export class NodeHost {
       open: this.sessions,
       refusals,
       meters: this.meters,
+      work: this.meters && this.work,
     })
     const { policy } = this.visibility
     this.placement = new FabricPlacement({ refusals, foreign, policy }, env.log)
@@ -173,6 +197,15 @@ export class NodeHost {
     })
   }
 
+  /** The origin of the work that the node's own application starts. */
+  get ownOrigin(): WorkOrigin {
+    if (this.#ownOrigin !== undefined) return this.#ownOrigin
+    const origin = this.work.origins.of({ program: this.#program })
+    // A node without a name goes by its address, which is final only once it has started.
+    if (this.placement.fabric !== undefined) this.#ownOrigin = origin
+    return origin
+  }
+
   get presence(): NodePresence {
     return this.systems.of(presenceSystem).api as NodePresence
   }
@@ -203,6 +236,7 @@ export class NodeHost {
 
   /** Call this only after all writers have stopped. */
   async close(): Promise<void> {
+    this.work.close()
     await this.storage.close()
   }
 
@@ -241,6 +275,13 @@ export class NodeHost {
         publishIntermediate: (requestId, topic, messageId, payloadText, caller) =>
           publications.record(requestId, topic, messageId, payloadText, caller),
         observer: meters,
+        meters:
+          meters &&
+          new CallMeters(this.work, {
+            release: undefined,
+            defaultOrigin: () => this.ownOrigin,
+            isMeasured: (fun) => !isBuiltin(fun) || MEASURED_BUILTINS.has(fun),
+          }),
         remoteCommands: meters && {
           tookLong: (fun, durationMs) => meters.tookLong(fun, durationMs),
           failed: meters.calls.note,

@@ -143,7 +143,9 @@ export class Executor {
     this.#host.counters.requests++
     const refused = this.#refusal(source)
     if (refused !== undefined) {
-      outcome.failed(new RpcError(refused), refused)
+      const error = new RpcError(refused)
+      this.#deps.meters?.lost(cmd.fun, source.origin, 'refused', error)
+      outcome.failed(error, refused)
       return () => {}
     }
     const request = bareRequest(requestId, cmd)
@@ -218,8 +220,10 @@ export class Executor {
     this.#host.counters.requests++
     const refused = this.#refusal(source)
     if (refused === undefined) return true
-    const { env, observer } = this.#deps
+    const { env, meters, observer } = this.#deps
     respond(encodeRpcError(request.u, refused))
+    for (const { fun } of request.cmds.slice(0, 1))
+      meters?.lost(fun, source.origin, 'refused', new RpcError(refused))
     observer?.ended(request, 0, env.clock.monotonic(), refused, source.caller)
     return false
   }

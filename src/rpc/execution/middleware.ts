@@ -27,6 +27,9 @@ export interface CallMiddleware {
   failed?(error: unknown): unknown
 }
 
+/** The function's own authorisation refused the call, so the function did not run. */
+export class NotAuthorized extends RpcError {}
+
 /**
  * @throws RpcError 403 when the function's own authorisation refuses; the reason of the call's
  *   signal when it aborted before the function ran
@@ -41,7 +44,7 @@ export async function runHooked(
   const startedMs = now()
   try {
     if (fn.authorize !== undefined && !(await fn.authorize(call))) {
-      throw new RpcError({
+      throw new NotAuthorized({
         code: RPC_CODES.forbidden,
         message: 'forbidden',
         details: `ForbiddenError: this caller may not run '${fn.name}'`,

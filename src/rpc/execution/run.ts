@@ -7,16 +7,19 @@ import {
   type DeadlineQueue,
   type Env,
   errorFrom,
+  isThenable,
   type LinkedList,
   type ListHandle,
   type LogScope,
   type TraceSpan,
 } from '../../base/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   type Command,
   encodeRpcError,
   errorLine,
   floatText,
+  type LossReason,
   messageWithCause,
   RPC_CODES,
   RpcError,
@@ -32,6 +35,7 @@ import type {
 import { bindArguments } from '../functions/parameters.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
+import type { CallMeters } from './call-meters.ts'
 import { failureObject } from './failure-object.ts'
 import { type CallMiddleware, runHooked } from './middleware.ts'
 import type { Reporter } from './partial-results.ts'
@@ -43,6 +47,8 @@ export interface RequestSource {
   readonly caller: Caller
   /** Requests that have started and are not answered; owned by the executor. */
   readonly inFlight: LinkedList<object>
+  /** Labels the requests in the table of measurements. */
+  readonly origin?: WorkOrigin | undefined
 }
 
 /**
@@ -88,6 +94,8 @@ export interface RunDeps {
     caller: Caller,
   ) => void
   readonly observer?: RequestObserver | undefined
+  /** Undefined if the node does not measure its work. */
+  readonly meters?: CallMeters | undefined
   /**
    * Called for each function of this node that still runs when its request times out.
    * @param seconds of the time limit, as text
@@ -173,6 +181,14 @@ export abstract class Run {
   #inFlight: ListHandle | undefined
   readonly #observer: RequestObserver | undefined
   #error: unknown
+  /** Set if the request ended while its functions were still running. */
+  #cutShort: 'expired' | 'dropped' | undefined
+  /** The call of the command that began last. */
+  #call: RunningCall | undefined
+  /** The unfinished calls of a request that may have several commands. */
+  #openCalls: Set<RunningCall> | undefined
+  /** When the request was answered or dropped, if it is measured, in monotonic milliseconds. */
+  protected endedMs: number | undefined
   /** The function of this node that began last. Undefined: all that has begun runs elsewhere. */
   protected begun: RegisteredFunction | undefined
 
@@ -239,6 +255,52 @@ export abstract class Run {
     kwargs: Readonly<Record<string, unknown>>,
   ): unknown {
     const call = this.beginCall(cmd, fn)
+    if (this.endsWithItsCall || this.host.deps.meters === undefined)
+      return this.#performTraced(cmd, fn, args, kwargs, call)
+    return this.#measuredAlone(call, () => this.#performTraced(cmd, fn, args, kwargs, call))
+  }
+
+  /** Whether the request has one command, which can then share the request's clock readings. */
+  protected get endsWithItsCall(): boolean {
+    return false
+  }
+
+  /** Measures one of several commands. */
+  #measuredAlone(call: RunningCall, work: () => unknown): unknown {
+    const { env, meters } = this.host.deps
+    const ended = (error: unknown): void => {
+      this.#openCalls?.delete(call)
+      meters?.ended(call, env.clock.monotonic(), error)
+    }
+    call.startedMs = env.clock.monotonic()
+    this.#openCalls ??= new Set()
+    this.#openCalls.add(call)
+    let outcome: unknown
+    try {
+      outcome = work()
+    } catch (error) {
+      ended(errorFrom(error))
+      throw error
+    }
+    if (!isThenable(outcome)) {
+      ended(undefined)
+      return outcome
+    }
+    const promise = Promise.resolve(outcome)
+    promise.then(
+      () => ended(undefined),
+      (error: unknown) => ended(errorFrom(error)),
+    )
+    return promise
+  }
+
+  #performTraced(
+    cmd: Command,
+    fn: RegisteredFunction | RemoteFunction,
+    args: readonly unknown[],
+    kwargs: Readonly<Record<string, unknown>>,
+    call: RunningCall,
+  ): unknown {
     if (this.span === undefined) return this.#invoke(cmd, fn, args, kwargs, call)
     const span = this.commandSpan(cmd, this.span)
     const work = (): unknown => this.#invoke(cmd, fn, args, kwargs, call)
@@ -259,7 +321,10 @@ export abstract class Run {
       this.cancellation,
       host.deps.env.clock.monotonic,
     )
-    if (this.reporters !== undefined) call.reporter = this.reporters.reporterOf(cmd)
+    call.origin = source.origin ?? host.deps.meters?.defaultOrigin
+    call.startedMs = this.startedMs
+    this.#call = call
+    if (this.reporters !== undefined) call.reportTo(this.reporters.reporterOf(cmd))
     return call
   }
 
@@ -279,8 +344,9 @@ export abstract class Run {
     call: RunningCall,
   ): unknown {
     if ('remote' in fn) return fn.call(cmd, args, kwargs, call)
-    const { env, middleware } = this.host.deps
+    const { env, meters, middleware } = this.host.deps
     this.begun = fn
+    if (call.origin !== undefined) call.meter = meters?.of(fn, call.origin)
     const bound = bindArguments(fn.signature, args, kwargs, fn.raw)
     fn.watch?.called(call.caller)
     if (fn.authorize !== undefined || middleware.length > 0)
@@ -318,7 +384,7 @@ export abstract class Run {
   protected failAs(error: unknown, object: RpcErrorObject): void {
     const { counters, log } = this.host
     counters.failed++
-    this.#error = error
+    this.#error = error ?? errorFrom(error)
     if (log.debugOn)
       log.debug(`request failed u=${this.request.u} code=${object.code} ${errorLine(error)}`)
     this.span?.fail(errorLine(error))
@@ -332,15 +398,17 @@ export abstract class Run {
 
   expire(): void {
     this.host.counters.timedOut++
-    const seconds = floatText(this.limitMs / 1000)
     this.reportExpired()
-    this.fail(
-      new RpcError({
-        code: RPC_CODES.timedOut,
-        message: `RPC execution timed out after ${seconds} seconds`,
-        details: `The ${isTracked(this.request) ? 'enhanced ' : ''}RPC workflow took too long to complete`,
-      }),
-    )
+    this.#cutShort = 'expired'
+    this.fail(this.timeoutError())
+  }
+
+  protected timeoutError(): RpcError {
+    return new RpcError({
+      code: RPC_CODES.timedOut,
+      message: `RPC execution timed out after ${floatText(this.limitMs / 1000)} seconds`,
+      details: `The ${isTracked(this.request) ? 'enhanced ' : ''}RPC workflow took too long to complete`,
+    })
   }
 
   /** To the caller it is a result, as the protocol has it; to those who measure, it is none. */
@@ -372,6 +440,7 @@ export abstract class Run {
     const error = new Error(reason)
     this.span?.fail(reason)
     this.span?.end()
+    this.#cutShort = 'dropped'
     this.#reportEnd(error)
     this.cancellation.abort(error)
   }
@@ -385,10 +454,54 @@ export abstract class Run {
   }
 
   #reportEnd(error: unknown): void {
-    if (this.#observer === undefined) return
-    const nowMs = this.host.times.end()
-    const ranMs = nowMs - this.startedMs - this.waitedMs
-    this.#observer.ended(this.request, ranMs, nowMs, error, this.source.caller)
+    const { env, meters } = this.host.deps
+    if (this.#observer === undefined && meters === undefined) return
+    const nowMs = this.#observer === undefined ? env.clock.monotonic() : this.host.times.end()
+    this.endedMs = nowMs
+    if (error !== undefined && meters !== undefined) this.#recordFailure(meters, nowMs, error)
+    else if (this.#call !== undefined) meters?.ended(this.#call, nowMs, undefined)
+    this.#observer?.ended(this.request, this.ranMs(nowMs), nowMs, error, this.source.caller)
+  }
+
+  /** How long the functions took until the answer, or until the first part of a stream. */
+  protected ranMs(nowMs: number): number {
+    return Math.max(0, (this.#call?.firstPartMs ?? nowMs) - this.startedMs - this.waitedMs)
+  }
+
+  /** Records the calls that were still open when the request failed or was dropped. */
+  #recordFailure(meters: CallMeters, nowMs: number, error: unknown): void {
+    const last = this.#call
+    const { origin } = this.source
+    if (last === undefined) {
+      const fun = this.host.targets.missing(error)?.selector.fun ?? this.request.cmds[0]?.fun
+      if (fun !== undefined)
+        meters.lost(fun, origin, this.#cutShort ? 'abandoned' : 'refused', error)
+      return
+    }
+    const isOwnFailure = this.#cutShort === 'expired' || (!this.#cutShort && this.endsWithItsCall)
+    for (const call of this.#openCalls ?? [last]) {
+      meters.ended(call, nowMs, isOwnFailure ? error : this.timeoutAt(nowMs))
+      const loss = this.#lossOf(call, error)
+      if (loss !== undefined) meters.lost(call.fun, origin, loss, error)
+    }
+  }
+
+  /** Losses are recorded at the entry node, which alone knows what its caller received. */
+  #lossOf(call: RunningCall, error: unknown): LossReason | undefined {
+    if (!this.isEntry || error instanceof FailedElsewhere) return undefined
+    // A caller may stop reading a stream at any time. That is neither a failure nor a loss.
+    if (this.#cutShort) return call.firstPartMs === undefined ? 'abandoned' : undefined
+    return this.endsWithItsCall && this.begun === undefined ? 'refused' : undefined
+  }
+
+  /** Whether the request entered the fabric at this node. */
+  protected get isEntry(): boolean {
+    return true
+  }
+
+  /** Returns an error if a request that is dropped at this time has in fact timed out. */
+  protected timeoutAt(_nowMs: number): Error | undefined {
+    return undefined
   }
 
   /**

@@ -49,6 +49,10 @@ abstract class OneCommandRun extends Run {
     if (!this.answered) this.wait()
   }
 
+  protected override get endsWithItsCall(): boolean {
+    return true
+  }
+
   #await(cmd: Command, outcome: PromiseLike<unknown>): void {
     Promise.resolve(outcome).then(
       (value) => {
@@ -140,7 +144,7 @@ export class CommandRun extends OneCommandRun {
     }
     this.answer('')
     const { env, remoteCommands } = this.host.deps
-    const ranMs = env.clock.monotonic() - this.startedMs
+    const ranMs = this.ranMs(this.endedMs ?? env.clock.monotonic())
     if (ranMs >= LONG_MS) remoteCommands?.tookLong(fun, ranMs)
     this.#outcome.succeeded(text)
   }
@@ -150,9 +154,16 @@ export class CommandRun extends OneCommandRun {
    * reported as a timeout.
    */
   override drop(reason: string): void {
-    const ranMs = this.host.deps.env.clock.monotonic() - this.startedMs
-    if (ranMs >= this.limitMs * EXPIRED_SHARE) this.reportExpired()
+    if (this.timeoutAt(this.host.deps.env.clock.monotonic()) !== undefined) this.reportExpired()
     super.drop(reason)
+  }
+
+  protected override timeoutAt(nowMs: number): Error | undefined {
+    return nowMs - this.startedMs >= this.limitMs * EXPIRED_SHARE ? this.timeoutError() : undefined
+  }
+
+  protected override get isEntry(): boolean {
+    return false
   }
 
   protected override answerFailure(error: unknown, object: RpcErrorObject): void {

@@ -47,6 +47,7 @@ import {
 } from './fabric-calls.ts'
 import { type ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.ts'
 import type { IncomingRequests } from './incoming-requests.ts'
+import { originMemberIn, originTextIn, withOrigin } from './origin-metadata.ts'
 import type { OutgoingCalls } from './outgoing-calls.ts'
 import type { Replies } from './replies.ts'
 import { TurnGroups } from './turn-groups.ts'
@@ -120,7 +121,8 @@ export class Bundles {
     const common = { hop, headers, replyTo }
     const traces = bundledTracesIn(headers.metadata, bundle.count)
     const callerMember = callerMemberIn(headers.metadata)
-    const untraced = { ...headers, metadata: metadataOfTraces(NO_TRACES, callerMember) }
+    const members = callerMember + originMemberIn(headers.metadata)
+    const untraced = { ...headers, metadata: metadataOfTraces(NO_TRACES, members) }
     for (let call = 0; call < requests.length; call++) {
       const one = requests[call] as BundledRequest
       const request = this.#unbundled(one, target, replyTo)
@@ -128,14 +130,20 @@ export class Bundles {
       const own =
         metadata === NO_METADATA
           ? untraced
-          : { ...headers, metadata: withCallerMember(metadata, callerMember) }
+          : {
+              ...headers,
+              metadata: withOrigin(
+                withCallerMember(metadata, callerMember),
+                originTextIn(headers.metadata),
+              ),
+            }
       if (isForThisNode) {
         if (incoming.isDuplicate(one.request_id)) continue
         const answer = (outcome: Outcome, after: FabricHeaders): void =>
           this.#answer(answersTogether ? common : undefined, { request, outcome, headers: after })
         if (incoming.run(from, own, request, one.deadline_ms, answer)) continue
       }
-      const message = messageOf(request, own, one.deadline_ms, env.clock.wall(), callerMember)
+      const message = messageOf(request, own, one.deadline_ms, env.clock.wall(), members)
       if (isForThisNode) forwarder.route(message, request)
       else forwarder.receiveRequest(from, message, request, undefined)
     }
@@ -251,7 +259,10 @@ export class Bundles {
       observer.tracer === undefined ? NO_TRACES : bundledTracesIn(metadata, bundle.count)
     if (traces.length > 0) {
       const passed = traces.map((trace) => ({ ...trace, metadata: contextAfter(trace) }))
-      headers = { ...headers, metadata: metadataOfTraces(passed, callerMemberIn(metadata)) }
+      headers = {
+        ...headers,
+        metadata: metadataOfTraces(passed, callerMemberIn(metadata) + originMemberIn(metadata)),
+      }
     }
     if (!links.send(hop, bundleFrame({ ...bundle, headers }, scan))) return false
     this.#with.counts.relayed += bundle.count

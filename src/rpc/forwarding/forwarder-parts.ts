@@ -1,6 +1,7 @@
 /** What calls between nodes need of the node that they leave, cross or reach. */
 import type { Tracer } from '../../base/index.ts'
 import type { HeaderPlace, Plan, PlanRequest } from '../../fabric/index.ts'
+import type { WorkOrigins } from '../../telemetry/index.ts'
 import type { OutboundFrame } from '../../wire/index.ts'
 import type { Executor } from '../execution/executor.ts'
 import type { Registry } from '../functions/registry.ts'
@@ -73,6 +74,8 @@ export interface CallAdmission {
 /** Who hears how calls went. */
 export interface CallObserver {
   readonly tracer?: Tracer | undefined
+  /** Undefined if the node does not measure its work. */
+  readonly origins?: WorkOrigins | undefined
   /** Gets the outcome of each call that was sent. */
   onOutcome?: ((outcome: CallOutcome) => void) | undefined
   /** Called when a node refuses a call by the rules of its operator. */

@@ -1,5 +1,6 @@
 /** Runs the requests of other nodes, each at most once. */
 import { type Env, LinkedList, type LogScope, type Tracer, TransientMap } from '../../base/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   type Command,
   commandOf,
@@ -28,6 +29,7 @@ import {
 } from './fabric-calls.ts'
 import type { ForwarderCounts, ForwarderParts } from './forwarder-parts.ts'
 import { isForNodes } from './internal-calls.ts'
+import { originTextIn } from './origin-metadata.ts'
 import { RecentIds } from './recent-ids.ts'
 import { partsId, partsText } from './remote-partial-results.ts'
 import type { Replies } from './replies.ts'
@@ -55,6 +57,9 @@ export class IncomingRequests {
   readonly #remembered = new RecentIds(REMEMBERED_MAX)
   /** The requests that run for each neighbour. */
   readonly #inFlightOf = new Map<string, LinkedList<object>>()
+  /** The calls of a bundle share their metadata, so it is read only once. */
+  #lastMetadata: RawJson | undefined
+  #lastOrigin: WorkOrigin | undefined
 
   constructor(
     env: Env,
@@ -211,6 +216,20 @@ export class IncomingRequests {
     }
     const { tenants } = this.#parts.admission
     const tenant = provenTenant(tenants, headers.metadata, request_id, command)
-    return { caller: this.#callers.callerOf(from, headers, tenant, isBetweenNodes), inFlight }
+    const caller = this.#callers.callerOf(from, headers, tenant, isBetweenNodes)
+    return { caller, inFlight, origin: this.#originOf(from, headers) }
+  }
+
+  /** Of a call from an older node, only the address of the entry node is known. */
+  #originOf(from: string, { metadata, routing_path }: FabricHeaders): WorkOrigin | undefined {
+    const { origins } = this.#parts.observer
+    if (origins === undefined) return undefined
+    if (metadata === this.#lastMetadata) return this.#lastOrigin
+    const text = originTextIn(metadata)
+    if (text === undefined)
+      return origins.of({ entry: (routing_path[0] ?? from).replace(/^\w+:\/\//, '') })
+    this.#lastMetadata = metadata
+    this.#lastOrigin = origins.read(text)
+    return this.#lastOrigin
   }
 }

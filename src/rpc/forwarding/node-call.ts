@@ -43,6 +43,7 @@ export function createNodeCalls(
       cancellation,
       clock.monotonic,
     )
+    if (parent instanceof RunningCall) call.origin = parent.origin
     const cancelTimer = timers.after(Math.max(0, deadlineMs - clock.monotonic()), () =>
       cancellation.abort(
         new RpcError({

@@ -49,6 +49,7 @@ import {
   NO_TRACES,
 } from './fabric-calls.ts'
 import type { ForwarderParts } from './forwarder-parts.ts'
+import { originMember } from './origin-metadata.ts'
 import { OutgoingCall } from './outgoing-call.ts'
 import { PARTS_AHEAD, PartialResultReceiver } from './remote-partial-results.ts'
 import { tenantMember } from './tenant-metadata.ts'
@@ -239,7 +240,7 @@ export class OutgoingCalls {
     call.requestId = this.#env.random.ulid()
     call.hop = hop
     call.isIndirect = call.plan === undefined && hop !== call.target
-    call.callerMember = this.#callers.memberFor(running.caller)
+    call.callerMember = this.#callers.memberFor(running.caller) + originMember(running.origin)
     if (this.#log.debugOn && isWorthLogging(command.fun))
       this.#log.debug(
         `call ${command.fun} id=${call.requestId} of=${running.requestId} target=${call.target} cluster=${call.cluster} next=${hop}`,

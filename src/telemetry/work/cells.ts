@@ -31,7 +31,8 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
   const own = cells.some((cell) => cell.own) && merged((cell) => cell.own ?? cell.total)
   return {
     count: sum((cell) => cell.count),
-    ...(failures > 0 && { failures, errors: mergeErrors(cells) }),
+    ...(failures > 0 && { failures }),
+    ...(cells.some((cell) => cell.errors) && { errors: mergeErrors(cells) }),
     ...(wait && { wait }),
     ...(total && { total }),
     ...(own && { own }),

@@ -81,6 +81,14 @@ export class DurationRecorder {
     return durations
   }
 
+  copy(): DurationRecorder {
+    const copy = new DurationRecorder()
+    copy.#sumMs = this.#sumMs
+    copy.#firstBucket = this.#firstBucket
+    copy.#counts = [...this.#counts]
+    return copy
+  }
+
   #widenTo(bucket: number): void {
     if (this.#counts.length === 0) this.#firstBucket = bucket
     for (; this.#firstBucket > bucket; this.#firstBucket--) this.#counts.unshift(0)

@@ -1,6 +1,7 @@
 /** Messages of a queue of this node, one by one, for operators. */
 import type { DeadLetterPage } from '../../../http-api/index.ts'
-import { errorKind, errorOf, type Queue, queueSystem } from '../../../systems/queue/index.ts'
+import { errorOf, type Queue, queueSystem } from '../../../systems/queue/index.ts'
+import { errorKind } from '../../../telemetry/index.ts'
 import {
   type DeadLetterGroup,
   type MessageRow,

@@ -3,6 +3,7 @@
  * one error. Only what fails costs anything.
  */
 import { copiedText } from '../../../base/index.ts'
+import { errorKind } from '../../../telemetry/index.ts'
 
 export interface CountedError {
   /** As the latest message of this kind had it. */
@@ -18,10 +19,6 @@ const ERRORS_MAX = 50
 const TEXT_MAX = 200
 const LATELY_SECONDS = 300
 const OTHERS = 'other errors'
-
-/** Quoted text, addresses, ids, long numbers and measured values. Codes such as 550 stay. */
-const PARTICULARS =
-  /(?<!\w)(["'`]).*?\1|\S+@\S+|\b(?=[\w-]*\d)[\w-]{8,}\b|\b\d{4,}\b|\b\d+(?:\.\d+)?\s?(?:ms|s|seconds|bytes|[kMG]i?B)\b/g
 
 export class ErrorCounts {
   readonly #errors = new Map<string, CountedError>()
@@ -59,9 +56,4 @@ export class ErrorCounts {
   list(): CountedError[] {
     return [...this.#errors.values()].sort((a, b) => b.count - a.count || b.lastAt - a.lastAt)
   }
-}
-
-/** The same for errors that count as one. */
-export function errorKind(text: string): string {
-  return text.slice(0, TEXT_MAX).replace(PARTICULARS, '?')
 }

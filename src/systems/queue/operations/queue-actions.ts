@@ -1,12 +1,12 @@
 /** What operators do to queues, as the table of actions has it. */
 import { Type } from 'typebox'
 import { counted, KeyedMutex } from '../../../base/index.ts'
+import { errorKind } from '../../../telemetry/index.ts'
 import { MpregError } from '../../../wire/index.ts'
 import { type ActionSubject, actionsOn } from '../../contract/index.ts'
 import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
 import type { Queue } from '../core/queue.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
-import { errorKind } from '../observability/error-counts.ts'
 import { markOf, moveDeadLetters, moveWaiting } from './move-messages.ts'
 
 /** The queue, or what was to be changed in it, is not there. */

@@ -1,0 +1,111 @@
+/** The counters of one row of the table of measurements during the current interval. */
+import { copiedText } from '../../base/index.ts'
+import type { ErrorCount, LossReason, WorkCell, WorkLabels } from '../../wire/index.ts'
+import { ERRORS_MAX } from './cells.ts'
+import { DurationRecorder } from './durations.ts'
+import { errorFingerprint } from './names.ts'
+
+const EXAMPLE_CHARACTERS_MAX = 300
+/** More kinds of error are tracked than reported, so that the first ones do not hide later ones. */
+const ERRORS_TRACKED_MAX = 4 * ERRORS_MAX
+
+export class Tally {
+  readonly labels: WorkLabels
+  /** Set by the table when it removes the row. A meter that holds the tally asks for a new one. */
+  isRetired = false
+  /** The number of intervals since the row was last reported under its own labels. */
+  unreportedIntervals = Number.POSITIVE_INFINITY
+  #count = 0
+  #failures = 0
+  #bytes = 0
+  readonly #total = new DurationRecorder()
+  #own: DurationRecorder | undefined
+  #wait: DurationRecorder | undefined
+  #errors: Map<string, { count: number; example: string }> | undefined
+  #losses: Partial<Record<LossReason, number>> | undefined
+  /** A function that fails often usually repeats one message, which then needs no fingerprint. */
+  #lastError: { readonly text: string; readonly counted: { count: number } } | undefined
+
+  constructor(labels: WorkLabels) {
+    this.labels = labels
+  }
+
+  count(times: number, bytes: number): void {
+    this.#count += times
+    this.#bytes += bytes
+  }
+
+  took(totalMs: number, nestedMs: number, times: number): void {
+    // Until the first nested call, own time equals total time and is not stored.
+    if (nestedMs > 0) this.#own ??= this.#total.copy()
+    this.#total.add(totalMs, times)
+    this.#own?.add(totalMs - nestedMs, times)
+  }
+
+  waited(ms: number): void {
+    this.#wait ??= new DurationRecorder()
+    this.#wait.add(ms)
+  }
+
+  failed(error: string): void {
+    this.#failures++
+    this.#addError(error, 1)
+  }
+
+  lost(reason: LossReason, times: number, error: string | undefined): void {
+    this.#losses ??= {}
+    this.#losses[reason] = (this.#losses[reason] ?? 0) + times
+    if (error !== undefined) this.#addError(error, times)
+  }
+
+  /** Returns the cell and starts a new one. Returns undefined if nothing was recorded. */
+  take(): WorkCell | undefined {
+    const wait = this.#wait?.take()
+    if (this.#count === 0 && this.#losses === undefined && wait === undefined) return undefined
+    const total = this.#total.take()
+    const own = this.#own?.take()
+    const cell = {
+      count: this.#count,
+      ...(this.#failures > 0 && { failures: this.#failures }),
+      ...(this.#errors && { errors: mostFrequent(this.#errors) }),
+      ...(wait && { wait }),
+      ...(total && { total }),
+      ...(own && { own }),
+      ...(this.#bytes > 0 && { bytes: this.#bytes }),
+      ...(this.#losses && { losses: this.#losses }),
+    }
+    this.#count = 0
+    this.#failures = 0
+    this.#bytes = 0
+    this.#own = undefined
+    this.#errors = undefined
+    this.#losses = undefined
+    this.#lastError = undefined
+    return cell
+  }
+
+  #addError(text: string, times: number): void {
+    if (this.#lastError?.text === text) {
+      this.#lastError.counted.count += times
+      return
+    }
+    this.#errors ??= new Map()
+    const example = copiedText(text, EXAMPLE_CHARACTERS_MAX)
+    const fingerprint = errorFingerprint(example)
+    let counted = this.#errors.get(fingerprint)
+    if (counted === undefined) {
+      if (this.#errors.size >= ERRORS_TRACKED_MAX) return
+      counted = { count: 0, example }
+      this.#errors.set(fingerprint, counted)
+    }
+    counted.count += times
+    counted.example = example
+    this.#lastError = { text: example, counted }
+  }
+}
+
+function mostFrequent(errors: ReadonlyMap<string, ErrorCount>): Record<string, ErrorCount> {
+  return Object.fromEntries(
+    [...errors].sort(([, a], [, b]) => b.count - a.count).slice(0, ERRORS_MAX),
+  )
+}

@@ -1,0 +1,116 @@
+/** The handles through which work is recorded. Recording an operation allocates nothing. */
+import { copiedText } from '../../base/index.ts'
+import type { LossReason, WorkLabels } from '../../wire/index.ts'
+import type { KindRows } from './kind-rows.ts'
+import { foldIds, NAME_CHARACTERS_MAX } from './names.ts'
+import type { Tally } from './tally.ts'
+
+/** An operation that takes this long gets a row of its own, even if the table is full. */
+const NOTABLE_MS = 100
+/** A series forgets all its meters when it has this many. They are cheap to create again. */
+const METERS_MAX = 12_000
+
+/** Records the work of one row. It stays valid when the table drops or folds that row. */
+export class WorkMeter {
+  readonly name: string
+  readonly labels: WorkLabels
+  readonly #rows: KindRows
+  #tally: Tally | undefined
+  /** Whether the tally is an "other" row, because there was no room. */
+  #isFolded = false
+
+  constructor(rows: KindRows, name: string, labels: WorkLabels) {
+    this.#rows = rows
+    this.name = copiedText(name, NAME_CHARACTERS_MAX)
+    this.labels = labels
+  }
+
+  /** Records operations that succeeded, and whose duration is not measured. */
+  count(times = 1, bytes = 0): void {
+    this.#current(false).count(times, bytes)
+  }
+
+  /**
+   * Records an operation that succeeded.
+   * @param nestedMs How much of its time it spent waiting for nested calls.
+   */
+  done(totalMs: number, nestedMs = 0, bytes = 0): void {
+    const tally = this.#current(totalMs >= NOTABLE_MS)
+    tally.count(1, bytes)
+    tally.took(totalMs, nestedMs, 1)
+  }
+
+  /** Records an operation that failed. */
+  failed(error: string, totalMs?: number, nestedMs = 0): void {
+    const tally = this.#current(true)
+    tally.count(1, 0)
+    tally.failed(error)
+    if (totalMs !== undefined) tally.took(totalMs, nestedMs, 1)
+  }
+
+  /** Records how long an operation waited before it began. This does not count the operation. */
+  waited(ms: number): void {
+    this.#current(false).waited(ms)
+  }
+
+  /** Records work that was not done. */
+  lost(reason: LossReason, times = 1, error?: string): void {
+    // A million topics without subscribers must not use up the room that is reserved for failures.
+    this.#current(reason !== 'no_subscriber').lost(reason, times, error)
+  }
+
+  #current(isNotable: boolean): Tally {
+    const tally = this.#tally
+    if (tally !== undefined && !tally.isRetired && !(isNotable && this.#isFolded)) return tally
+    const own = this.#rows.find(this.name, this.labels, isNotable)
+    this.#isFolded = own === undefined
+    this.#tally = own ?? this.#rows.other(this.name, this.labels)
+    return this.#tally
+  }
+}
+
+/** Finds the meters of one kind of work and operation quickly, by name and labels. */
+export class WorkSeries {
+  readonly #rows: KindRows
+  readonly #common: WorkLabels
+  readonly #foldsIds: boolean
+  #meters = new WeakMap<WorkLabels, Map<string, WorkMeter>>()
+  #size = 0
+  #lastName = ''
+  #lastLabels: WorkLabels | undefined
+  #last: WorkMeter | undefined
+
+  constructor(rows: KindRows, common: WorkLabels, foldsIds: boolean) {
+    this.#rows = rows
+    this.#common = common
+    this.#foldsIds = foldsIds
+  }
+
+  /**
+   * @param labels These are compared by identity. A hot path passes the same object each time, such
+   *   as one that belongs to a connection.
+   */
+  meter(name: string, labels: WorkLabels): WorkMeter {
+    if (labels === this.#lastLabels && name === this.#lastName) return this.#last as WorkMeter
+    const meter = this.#meters.get(labels)?.get(name) ?? this.#uncached(name, labels)
+    this.#lastName = name
+    this.#lastLabels = labels
+    this.#last = meter
+    return meter
+  }
+
+  #uncached(given: string, labels: WorkLabels): WorkMeter {
+    // Only the folded name is cached, because a name with an id in it rarely comes again.
+    const name = this.#foldsIds ? foldIds(given) : given
+    const known = this.#meters.get(labels)?.get(name)
+    if (known !== undefined) return known
+    if (++this.#size > METERS_MAX) {
+      this.#meters = new WeakMap()
+      this.#size = 1
+    }
+    const meter = new WorkMeter(this.#rows, name, { ...labels, ...this.#common })
+    const meters = this.#meters.get(labels) ?? new Map<string, WorkMeter>()
+    this.#meters.set(labels, meters.set(meter.name, meter))
+    return meter
+  }
+}

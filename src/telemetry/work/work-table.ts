@@ -1,0 +1,129 @@
+/**
+ * One node's table of measurements. The node's components record their work here, and report their
+ * resources and changes. Detectors, history and Prometheus read it as a {@link WorkFeed}.
+ */
+import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
+import {
+  type ResourceReading,
+  WORK_KINDS,
+  type WorkChange,
+  type WorkInterval,
+  type WorkKind,
+  type WorkLabels,
+} from '../../wire/index.ts'
+import { KindRows } from './kind-rows.ts'
+import { WorkOrigins } from './origins.ts'
+import { WORK_INTERVAL_SECONDS, type WorkFeed } from './work-feed.ts'
+import { WorkMeter, WorkSeries } from './work-meter.ts'
+
+/** The kinds whose names often contain ids. */
+const FOLDED_KINDS: ReadonlySet<WorkKind> = new Set(['publication', 'lock'])
+/** An interval reports this many instances of each kind of resource, the fullest first. */
+const READINGS_PER_RESOURCE_MAX = 20
+const CHANGES_KEPT = 200
+
+export class WorkTable implements WorkFeed {
+  readonly origins: WorkOrigins
+  readonly #env: Env
+  readonly #nodeName: () => string
+  readonly #rows = new Map(WORK_KINDS.map((kind) => [kind, new KindRows(kind)]))
+  readonly #resourceReaders = new Set<() => readonly ResourceReading[]>()
+  readonly #intervalObservers = new Set<(interval: WorkInterval) => void>()
+  readonly #changeObservers = new Set<(change: WorkChange) => void>()
+  readonly #changes = new BoundedQueue<WorkChange>(CHANGES_KEPT)
+  /** The timer runs only while the intervals have an observer. */
+  #cancelTimer: Cancel | undefined
+
+  constructor(env: Env, nodeName: () => string) {
+    this.#env = env
+    this.#nodeName = nodeName
+    this.origins = new WorkOrigins(nodeName)
+  }
+
+  /** Returns a meter for one row. Keep it, or use a {@link series}, if the work is frequent. */
+  meter(kind: WorkKind, name: string, labels: WorkLabels = {}): WorkMeter {
+    return new WorkMeter(this.#rows.get(kind) as KindRows, name, labels)
+  }
+
+  /**
+   * Returns a cache of meters. It folds the ids in the names of topics and locks.
+   * @param common The labels that all its rows have, such as the operation.
+   */
+  series(kind: WorkKind, common: WorkLabels = {}): WorkSeries {
+    return new WorkSeries(this.#rows.get(kind) as KindRows, common, FOLDED_KINDS.has(kind))
+  }
+
+  /** Adds a source of resource readings, which is read at the end of each interval. */
+  addResources(read: () => readonly ResourceReading[]): Cancel {
+    this.#resourceReaders.add(read)
+    return () => void this.#resourceReaders.delete(read)
+  }
+
+  /** Reads all bounded resources now. */
+  resources(): ResourceReading[] {
+    const readings = [...this.#resourceReaders].flatMap((read) => this.#guarded(read) ?? [])
+    return [...Map.groupBy(readings, ({ resource }) => resource).values()].flatMap((instances) =>
+      instances
+        .sort((a, b) => b.used / b.limit - a.used / a.limit)
+        .slice(0, READINGS_PER_RESOURCE_MAX),
+    )
+  }
+
+  /** Reports a change that happens now, at this node unless its labels name another. */
+  changed(what: Omit<WorkChange, 'at'>): void {
+    const labels = { node: this.#nodeName(), ...what.labels }
+    const change = { ...what, at: this.#env.clock.wall(), labels }
+    this.#changes.push(change)
+    for (const observer of this.#changeObservers) this.#guarded(() => observer(change))
+  }
+
+  /** A new observer first receives the latest earlier changes, such as the start of the node. */
+  onChange(observer: (change: WorkChange) => void): Cancel {
+    for (const change of [...this.#changes]) this.#guarded(() => observer(change))
+    this.#changeObservers.add(observer)
+    return () => void this.#changeObservers.delete(observer)
+  }
+
+  onInterval(observer: (interval: WorkInterval) => void): Cancel {
+    this.#intervalObservers.add(observer)
+    if (this.#cancelTimer === undefined) this.#beginInterval(this.#env.clock.wall())
+    return () => {
+      this.#intervalObservers.delete(observer)
+      if (this.#intervalObservers.size === 0) this.close()
+    }
+  }
+
+  close(): void {
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
+  }
+
+  /** @param within A time within the interval, in Unix seconds. */
+  #beginInterval(within: number): void {
+    const start = Math.floor(within / WORK_INTERVAL_SECONDS) * WORK_INTERVAL_SECONDS
+    const remainingSeconds = start + WORK_INTERVAL_SECONDS - this.#env.clock.wall()
+    this.#cancelTimer = this.#env.timers.after(Math.ceil(remainingSeconds * 1000), () =>
+      this.#endInterval(start),
+    )
+  }
+
+  #endInterval(start: number): void {
+    const now = this.#env.clock.wall()
+    // A timer may fire slightly before the wall clock reaches the end of the interval.
+    this.#beginInterval(now + 0.5)
+    const node = this.#nodeName()
+    const rows = [...this.#rows.values()].flatMap((kind) => kind.take(node))
+    const interval = { start, seconds: WORK_INTERVAL_SECONDS, rows, resources: this.resources() }
+    for (const observer of this.#intervalObservers) this.#guarded(() => observer(interval))
+  }
+
+  /** Keeps a faulty reader or observer from affecting the others. */
+  #guarded<T>(run: () => T): T | undefined {
+    try {
+      return run()
+    } catch (error) {
+      this.#env.log.scope('server').error('a reader of the measurements failed', error)
+      return undefined
+    }
+  }
+}
