@@ -154,7 +154,7 @@ export abstract class ClientBase extends QueueClient {
     const unchecked = this.publish.bind(this)
     const publish: typeof unchecked = async (topic, payload, ...rest) => {
       checkName('a topic', topic)
-      await checks.publishing(topic, payload, () => unchecked(topic, payload, ...rest))
+      await checks.publishing(topic, payload, (stripped) => unchecked(topic, stripped, ...rest))
     }
     Object.assign(this, { publish })
   }

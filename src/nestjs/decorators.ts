@@ -12,21 +12,34 @@ export type Method = (...args: unknown[]) => unknown
  * Connects a method to the node.
  * @returns what ends that before the node stops, if anything does
  */
-export type Connect = (
-  node: Node,
-  handler: { readonly instance: object; readonly name: string; readonly method: Method },
-) => (() => unknown) | undefined
+export type Connect = (node: Node, handler: Handler) => (() => unknown) | undefined
+
+interface Handler {
+  readonly instance: object
+  readonly name: string
+  readonly method: Method
+  /** Returns the hook that runs the method's guards, or undefined if it has none. */
+  authorizer(): FunctionOptions['authorize']
+}
 
 /** Each decorator has a key of its own below this prefix, so that a method can have several. */
 const KEY_PREFIX = 'mpreg:'
 
 /**
- * Registers the method as `node.register` does.
+ * Registers the method as `node.register` does. The guards of the method and its class run first.
  * @param name default: that of the method
  */
 export function MpregFunction(name?: string, options: FunctionOptions = {}): MethodDecorator {
   return mark(`function ${name} ${options.version}`, (node, handler) => {
-    node.register(name ?? handler.name, handler.method, { ...options, thisArg: handler.instance })
+    const guards = handler.authorizer()
+    const { authorize: own = () => true } = options
+    node.register(name ?? handler.name, handler.method, {
+      ...options,
+      thisArg: handler.instance,
+      ...(guards && {
+        authorize: async (call, args) => (await guards(call, args)) && own(call, args),
+      }),
+    })
     return undefined
   })
 }

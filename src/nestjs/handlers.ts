@@ -3,17 +3,18 @@ import { type DiscoveryService, MetadataScanner } from '@nestjs/core'
 import type { Node } from '../node/index.ts'
 import { InvalidOptionError } from '../wire/index.ts'
 import { type Method, marksOf } from './decorators.ts'
-
-type Provider = ReturnType<DiscoveryService['getProviders']>[number]
+import type { Guards, Provider } from './guards.ts'
 
 export class Handlers {
   readonly #node: Node
   readonly #discovery: DiscoveryService
+  readonly #guards: Guards
   readonly #scanner = new MetadataScanner()
   /** Of subscriptions and consumers. */
   readonly #stops: (() => unknown)[] = []
 
-  constructor(node: Node, discovery: DiscoveryService) {
+  constructor(node: Node, discovery: DiscoveryService, guards: Guards) {
+    this.#guards = guards
     this.#node = node
     this.#discovery = discovery
   }
@@ -22,6 +23,8 @@ export class Handlers {
   connectAll(): void {
     const all = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     // An instance can be provided under several tokens.
+    // An alias comes first, so that the provider in whose module the guards are replaces it.
+    all.sort((a, b) => Number(b.isAlias) - Number(a.isAlias))
     const byInstance = new Map<unknown, Provider>(all.map((one) => [one.instance, one]))
     for (const provider of byInstance.values()) this.#connect(provider)
   }
@@ -43,8 +46,11 @@ export class Handlers {
             `${instance.constructor.name}.${name} has a decorator of MPREG, and its class has no single instance: give the class and its dependencies the default scope`,
           )
         }
-        const stop = connect(this.#node, { instance, name, method })
-        if (stop !== undefined) this.#stops.push(stop)
+        const authorizer = () => this.#guards.authorizerOf(provider, method)
+        const stop = connect(this.#node, { instance, name, method, authorizer })
+        if (stop === undefined) continue
+        this.#stops.push(stop)
+        this.#guards.warnIfIgnored(`${instance.constructor.name}.${name}`, method)
       }
     }
   }

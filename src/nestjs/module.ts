@@ -14,7 +14,7 @@ import {
   type OnModuleDestroy,
   type OnModuleInit,
 } from '@nestjs/common'
-import { DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
+import { ApplicationConfig, DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
 import {
   attachOptionsOf,
   type HostedNodeOptions,
@@ -23,10 +23,17 @@ import {
   serveInFastify,
   startUnlessRunning,
 } from '../node/index.ts'
+import { Guards } from './guards.ts'
 import { Handlers } from './handlers.ts'
 
 /** `path`, `dashboard` and `gateway` apply if the application has a web server. */
-export type MpregModuleOptions = HostedNodeOptions
+export interface MpregModuleOptions extends HostedNodeOptions {
+  /**
+   * Whether the application's global guards run before functions too. If it has any and this is not
+   * set, they do not run, and the start logs a warning.
+   */
+  readonly globalGuards?: boolean | undefined
+}
 
 export interface MpregModuleAsyncOptions {
   readonly imports?: DynamicModule['imports']
@@ -52,9 +59,14 @@ export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnA
   readonly #node: Node
   readonly #handlers: Handlers
 
-  constructor(node: Node, discovery: DiscoveryService) {
+  constructor(
+    node: Node,
+    discovery: DiscoveryService,
+    config: ApplicationConfig,
+    { globalGuards }: MpregModuleOptions,
+  ) {
     this.#node = node
-    this.#handlers = new Handlers(node, discovery)
+    this.#handlers = new Handlers(node, discovery, new Guards(config, globalGuards))
   }
 
   static forRoot(options: MpregModuleOptions = {}): DynamicModule {
@@ -74,7 +86,7 @@ export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnA
         { provide: OPTIONS, inject, useFactory },
         { provide: MPREG_NODE, inject: [OPTIONS], useFactory: hostedNode },
       ],
-      exports: [MPREG_NODE],
+      exports: [MPREG_NODE, OPTIONS],
     }
     return { module: MpregModule, imports: [core, DiscoveryModule] }
   }
@@ -109,17 +121,15 @@ class MpregCoreModule implements OnModuleInit {
     // An application context has no web server.
     const { httpAdapter } = this.#http
     if (httpAdapter) {
-      const attachment = this.#node.attach(
-        httpAdapter.getHttpServer(),
-        attachOptionsOf(this.#options),
-      )
+      const { globalGuards: _, ...hosted } = this.#options
+      const attachment = this.#node.attach(httpAdapter.getHttpServer(), attachOptionsOf(hosted))
       if (httpAdapter.getType() === 'fastify') serveInFastify(httpAdapter.getInstance(), attachment)
     }
     await startUnlessRunning(this.#node)
   }
 }
 
-injectInto(MpregModule, [MPREG_NODE, DiscoveryService])
+injectInto(MpregModule, [MPREG_NODE, DiscoveryService, ApplicationConfig, OPTIONS])
 injectInto(MpregCoreModule, [MPREG_NODE, OPTIONS, HttpAdapterHost])
 
 /** Decorators are no erasable syntax, so they are applied as functions. */

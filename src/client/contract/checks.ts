@@ -12,14 +12,24 @@ import {
   matchesTopicGlob,
   type StandardSchema,
 } from '../../base/index.ts'
-import { conform, encodeJson, parseJson, SchemaError } from '../../wire/browser.ts'
+import { type Conforming, conform, encodeJson, parseJson, SchemaError } from '../../wire/browser.ts'
 import type { ConsumeOptions } from '../queue/consumer.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import type { Message } from '../topics/subscription.ts'
 import { InOrder } from './in-order.ts'
 import type { ContractSchemas } from './schemas.ts'
+import { strip, stripPart } from './strip.ts'
 
 type Handler = (message: QueuedMessage) => unknown
+type Report = (part: unknown) => Promise<void>
+
+/** Removes the fields that a function's `returns` schema strips. */
+export interface ResultStripping {
+  /** Returns a promise only if the schema is asynchronous. */
+  strip(result: unknown): unknown
+  /** Does the same for the partial results of one call, and keeps their order. */
+  reporting(report: Report): Report
+}
 
 /** Between two log lines about skipped events: a faulty publisher sends many. */
 const LOG_INTERVAL_MS = 10_000
@@ -28,6 +38,8 @@ export class ContractChecks {
   readonly #clock: Clock
   readonly #log: LogScope
   readonly #queues: ReadonlyMap<string, StandardSchema>
+  readonly #jobResults = new Map<string, StandardSchema | undefined>()
+  readonly #functions: NonNullable<ContractSchemas['functions']>
   readonly #topics: ReadonlyMap<string, StandardSchema>
   /** The keys of topics with wildcards, in the order of the contract. */
   readonly #patterns: readonly (readonly [string, StandardSchema])[]
@@ -35,7 +47,13 @@ export class ContractChecks {
   #eventsSkipped = 0
   #quietUntilMs = Number.NEGATIVE_INFINITY
 
-  constructor(env: Pick<Env, 'clock' | 'log'>, { queues = {}, topics = {} }: ContractSchemas) {
+  constructor(
+    env: Pick<Env, 'clock' | 'log'>,
+    { functions = {}, queues = {}, topics = {} }: ContractSchemas,
+  ) {
+    this.#functions = functions
+    for (const [name, entry] of Object.entries(queues))
+      if (!isStandardSchema(entry)) this.#jobResults.set(name, entry.result)
     this.#clock = env.clock
     this.#log = env.log.scope('client.api')
     this.#queues = new Map(
@@ -49,19 +67,44 @@ export class ContractChecks {
   }
 
   /**
-   * Calls `send` if the payload fits its queue.
+   * Calls `send` with the stripped payload if it fits its queue.
    * @throws SchemaError, EncodingError
    */
-  sending<T>(queue: string, payload: unknown, send: () => T): T | Promise<T> {
+  sending<T>(queue: string, payload: unknown, send: (payload: unknown) => T): T | Promise<T> {
     return this.#leaving(this.#queues.get(queue), payload, `message for queue ${queue}`, send)
   }
 
   /**
-   * Calls `publish` if the payload fits its topic.
+   * Calls `publish` with the stripped payload if it fits its topic.
    * @throws SchemaError, EncodingError
    */
-  publishing<T>(topic: string, payload: unknown, publish: () => T): T | Promise<T> {
+  publishing<T>(topic: string, payload: unknown, publish: (payload: unknown) => T): T | Promise<T> {
     return this.#leaving(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
+  }
+
+  /**
+   * Strips the payload of a message without refusing one that does not fit. Returns a promise only
+   * if the schema is asynchronous.
+   */
+  stripMessage(queue: string, payload: unknown): unknown {
+    return stripped(this.#queues.get(queue), payload)
+  }
+
+  /** Returns undefined if the contract does not describe the result of this function. */
+  resultsOf(fun: string): ResultStripping | undefined {
+    const schema = Object.hasOwn(this.#functions, fun) ? this.#functions[fun]?.returns : undefined
+    if (schema === undefined) return undefined
+    return {
+      strip: (result) => stripped(schema, result),
+      reporting(report) {
+        const order = new InOrder()
+        return async (part) =>
+          await order.run(
+            () => stripPart(schema, part),
+            ({ value }) => report(value),
+          )
+      },
+    }
   }
 
   /**
@@ -82,7 +125,7 @@ export class ContractChecks {
         if (error instanceof SchemaError) invalid.add(message)
         throw error
       }
-      return handle(message)
+      return stripped(this.#jobResults.get(queue), await handle(message))
     }
     const backoff: ConsumeOptions['backoff'] = (attempt, error, message) =>
       invalid.has(message) ? false : options.backoff?.(attempt, error, message)
@@ -133,16 +176,27 @@ export class ContractChecks {
     schema: StandardSchema | undefined,
     payload: unknown,
     what: string,
-    pass: () => T,
+    pass: (payload: unknown) => T,
   ): T | Promise<T> {
     // What the receiver will check is the JSON form: a Date, for example, arrives as a text.
-    const check = () =>
-      schema ? conform(schema, parseJson(encodeJson(payload)), 'payload', what) : { value: payload }
-    return this.#outgoing.run(check, pass)
+    const check = (): Conforming | Promise<Conforming> => {
+      if (schema === undefined) return { value: payload }
+      const json = parseJson(encodeJson(payload))
+      const finish = ({ value: output }: Conforming) => strip(schema, payload, { json, output })
+      const checked = conform(schema, json, 'payload', what)
+      return isThenable(checked) ? checked.then(finish) : finish(checked)
+    }
+    return this.#outgoing.run(check, ({ value }) => pass(value))
   }
 
   #schemaOf(topic: string): StandardSchema | undefined {
     const exact = this.#topics.get(topic)
     return exact ?? this.#patterns.find(([key]) => matchesTopicGlob(key, topic))?.[1]
   }
+}
+
+function stripped(schema: StandardSchema | undefined, value: unknown): unknown {
+  if (schema === undefined) return value
+  const outcome = strip(schema, value)
+  return isThenable(outcome) ? outcome.then((done) => done.value) : outcome.value
 }

@@ -40,9 +40,10 @@ const { object } = optionRules
  * - A consumer makes an invalid message a dead letter, without retries. A subscriber skips an
  *   invalid event, and logs it.
  *
- * Values travel as JSON, as their sender gave them. Receivers get what the schema makes of them,
- * with its defaults and transformations. Results and names that the contract does not have are not
- * checked.
+ * Values travel as JSON, as their sender gave them, but without the fields that their schema
+ * strips. Receivers get what the schema makes of them, with its defaults and transformations.
+ * Results lose such fields too, and are never refused. Names that the contract does not have are
+ * not checked.
  *
  * @example
  * const shop = defineContract({

@@ -5,6 +5,7 @@
 import { snakeCased } from '../../base/index.ts'
 import { InvalidOptionError, type QueueInfo } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
+import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { ListedMessage, QueueManagement } from './management-api.ts'
 
@@ -40,12 +41,12 @@ interface WireQueue {
 /** Part of each answer of `queue_create` that says the queue exists. */
 const EXISTS = 'a queue of that name'
 
-export function createQueueManagement(call: Call): QueueManagement {
+export function createQueueManagement(call: Call, checks?: ContractChecks): QueueManagement {
   const ask: Ask = async <T>(fun: string, queue: string, kwargs: Arguments = {}) => {
     checkName('the name of a queue', queue)
     return (await call({ kwargs: { queue_name: queue, ...snakeCased(kwargs) } }, fun)) as T
   }
-  return { ...inspection(call, ask), ...control(ask), ...sources(ask) }
+  return { ...inspection(call, ask), ...control(ask), ...sources(ask, checks) }
 }
 
 function inspection(
@@ -116,6 +117,7 @@ function control(
 /** What feeds a queue besides senders. */
 function sources(
   ask: Ask,
+  checks: ContractChecks | undefined,
 ): Pick<QueueManagement, 'routeTopic' | 'schedule' | 'unrouteTopic' | 'unschedule'> {
   return {
     async schedule(queue, scheduleName, options) {
@@ -128,6 +130,7 @@ function sources(
       const { due_at: dueAt } = await ask<{ due_at: number }>('queue_schedule', queue, {
         scheduleName,
         ...ofSchedule,
+        ...(checks && { payload: await checks.stripMessage(queue, options.payload) }),
         options: snakeCased({ fairKey, headers, orderKey, priority, replaceKey }),
       })
       return { dueAt }

@@ -41,7 +41,10 @@ export abstract class QueueClient {
   abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
 
   get queues(): QueueManagement {
-    this.#queues ??= createQueueManagement((options, fun) => this.callWith(options, fun))
+    this.#queues ??= createQueueManagement(
+      (options, fun) => this.callWith(options, fun),
+      this.checks,
+    )
     return this.#queues
   }
 
@@ -72,14 +75,14 @@ export abstract class QueueClient {
     checkName('the name of a queue', queue)
     if (options !== undefined) checkOptions('send', options)
     if (this.checks === undefined) return this.#sendToQueue(queue, payload, options)
-    return this.checks.sending(queue, payload, () => this.#sendToQueue(queue, payload, options))
+    return this.checks.sending(queue, payload, (kept) => this.#sendToQueue(queue, kept, options))
   }
 
   async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
     checkName('the name of a queue', queue)
     checkOptions('submit', options)
-    const submit = () => this.#jobs.submit(queue, payload, options)
-    const id = await (this.checks?.sending(queue, payload, submit) ?? submit())
+    const submit = (kept: unknown) => this.#jobs.submit(queue, kept, options)
+    const id = await (this.checks?.sending(queue, payload, submit) ?? submit(payload))
     return this.#jobs.submitted(queue, id)
   }
 

@@ -72,8 +72,8 @@ export function recorded(
       ...options,
       withCall: true,
       ...(authorize !== undefined && {
-        async authorize(call: Call) {
-          const isAllowed = await authorize(call)
+        async authorize(call: Call, args: readonly unknown[]) {
+          const isAllowed = await authorize(call, args)
           if (!isAllowed)
             await record(call, { what: name, done: 'called' }, 'the caller may not do that')
           return isAllowed

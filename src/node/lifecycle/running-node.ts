@@ -61,6 +61,7 @@ import { problemsFunction } from '../problems/problem-exchange.ts'
 import { createSelfExamination, type SelfExamination } from '../problems/self-examination.ts'
 import { type Anywhere, createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
+import { withStrippedResults } from '../program/stripped-results.ts'
 import { cpuWaitMs } from '../runtime/cpu-wait.ts'
 import { openDescriptors } from '../runtime/descriptors.ts'
 import { SOFTWARE_VERSION } from '../runtime/software-version.ts'
@@ -219,7 +220,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const schemas = Object.hasOwn(functions, name) ? functions[name] : undefined
     const options = schemas === undefined ? given : withSchemas(given, schemas, target)
     const described = describeFunction(name, this.#runnable(name, target), options, specDigest)
-    const fn = withCheckedArguments(this.#host.systems.wrap(described, options))
+    const stripped = withStrippedResults(described, this.#client.checks)
+    const fn = withCheckedArguments(this.#host.systems.wrap(stripped, options))
     const running = this.#fabric
     const conflict = running?.fabric.catalog.functionConflict(fn.name, fn.functionId)
     if (conflict !== undefined) throw new FunctionConflictError(conflict)
@@ -267,8 +269,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   #publishChecked(checks: ContractChecks, ...event: Parameters<Node['publish']>): number {
-    const [topic, payload] = event
-    const outcome = checks.publishing(topic, payload, () => this.#host.publications.own(...event))
+    const [topic, payload, headers] = event
+    const outcome = checks.publishing(topic, payload, (kept) =>
+      this.#host.publications.own(topic, kept, headers),
+    )
     if (typeof outcome === 'number') return outcome
     outcome.catch((error: unknown) => checks.skipped(this.settings.name, error))
     return 0

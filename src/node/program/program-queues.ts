@@ -1,5 +1,5 @@
 /** `node.queues`: the queues of the node itself, with the methods that clients have. */
-import { snakeCased } from '../../base/index.ts'
+import { isThenable, snakeCased } from '../../base/index.ts'
 import type {
   Client,
   InProcessClient,
@@ -19,7 +19,7 @@ export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive
  * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once,
  * about the queues of this node. Those of `node.anywhere.queues` ask whichever node has the queue.
  *
- * `send` and `submit` take a topic before the payload, and no contract checks them. Programs use
+ * `send` and `submit` take a topic before the payload, and no contract refuses them. Programs use
  * `node.send` and `node.submit`.
  */
 export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMethod> {
@@ -48,6 +48,21 @@ export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMetho
 export function programQueues(own: OwnQueues, client: InProcessClient): NodeQueues {
   const anywhere = client.queues
   const { deadLetters, pause, peek, purge, redrive, resume } = anywhere
+  const strip = (queue: string, payload: unknown): unknown => {
+    const kept = client.checks?.stripMessage(queue, payload) ?? payload
+    if (kept === payload || !isThenable(kept)) return kept
+    // These methods cannot wait for an asynchronous schema.
+    kept.then(undefined, () => {})
+    return payload
+  }
+  const stripping: Partial<OwnQueues> = {
+    send: (name, topic, payload, ...rest) => own.send(name, topic, strip(name, payload), ...rest),
+    submit: (name, topic, payload, ...rest) =>
+      own.submit(name, topic, strip(name, payload), ...rest),
+    sendAnywhere: async (name, payload, init) => own.sendAnywhere(name, strip(name, payload), init),
+    sendToClusters: async (name, payload, init) =>
+      own.sendToClusters(name, strip(name, payload), init),
+  }
   const schedule = (
     ...given: Parameters<QueueManagement['schedule']> | Parameters<OwnQueues['schedule']>
   ) =>
@@ -56,6 +71,7 @@ export function programQueues(own: OwnQueues, client: InProcessClient): NodeQueu
       : own.schedule(given[0], given[1])
   return {
     ...own,
+    ...(client.checks && stripping),
     consume: (...given) => client.consume(...given),
     consumeBatch: (...given) => client.consumeBatch(...given),
     create: (name: string, options: object = {}) => own.create(name, snakeCased(options)),

@@ -43,7 +43,7 @@ export async function runHooked(
 ): Promise<unknown> {
   const startedMs = now()
   try {
-    if (fn.authorize !== undefined && !(await fn.authorize(call))) {
+    if (fn.authorize !== undefined && !(await fn.authorize(call, args))) {
       throw new NotAuthorized({
         code: RPC_CODES.forbidden,
         message: 'forbidden',

@@ -82,7 +82,9 @@ export interface FunctionOptions {
   /** The `this` of a method. A bound function would hide the names of its parameters. */
   readonly thisArg?: object | undefined
   /** Who may call: false answers 403. */
-  readonly authorize?: ((call: Call) => boolean | Promise<boolean>) | undefined
+  readonly authorize?:
+    | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
+    | undefined
   /**
    * Keeps results in the cache of the node, for all callers and for all nodes that have the
    * function. A function with `withCall` needs `key` there.

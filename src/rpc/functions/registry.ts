@@ -44,7 +44,9 @@ export interface RegisteredFunction {
   readonly signature: Signature
   /** Arguments and result stay carried text where only the text is faithful. */
   readonly raw: boolean
-  readonly authorize: ((call: Call) => boolean | Promise<boolean>) | undefined
+  readonly authorize:
+    | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
+    | undefined
   readonly invoke: Invoke
   /**
    * Set while somebody counts the calls of this function: those of all functions would cost too

@@ -1,0 +1,140 @@
+/**
+ * Removes from an outgoing value the fields that its schema strips, and changes nothing else.
+ *
+ * The output of the schema cannot be sent in place of the value: the receiver runs the schema too,
+ * and would apply its defaults and transformations twice. Standard Schema does not describe which
+ * fields a schema knows either, so this file observes the schema in up to three steps:
+ *
+ * 1. If the output has every field of the value, nothing is stripped.
+ * 2. If the value gives the same output without the missing fields, those fields are stripped.
+ * 3. Otherwise the schema renames fields, has changing defaults, or rejects the value. Then only
+ *    the missing fields that it never read are stripped.
+ */
+import { isThenable, type SchemaVerdict, type StandardSchema } from '../../base/index.ts'
+import { type Conforming, encodeJson, parseJson, RawJson } from '../../wire/browser.ts'
+
+type Fields = Record<string, unknown>
+type Eventually<T> = T | Promise<T>
+
+/**
+ * Returns a promise only if the schema is asynchronous. A value that does not fit is not refused.
+ * @param known the JSON form of the value and the schema's output, if the caller has them already
+ * @throws EncodingError, and whatever the schema throws
+ */
+export function strip(
+  schema: StandardSchema,
+  value: unknown,
+  known?: { readonly json: unknown; readonly output: unknown },
+): Eventually<Conforming> {
+  if (typeof value !== 'object' || value === null) return { value }
+  const validate = (input: unknown) => schema['~standard'].validate(input)
+  const json = known === undefined ? parseJson(encodeJson(value)) : known.json
+  const resultOf = (kept: unknown): Conforming => ({ value: restore(value, json, kept) })
+
+  const stripUnread = (output: unknown): Eventually<Conforming> => {
+    const reads = new WeakMap<object, Set<PropertyKey>>()
+    // An object of which the schema reads no field is opaque to it, and stays whole.
+    const isUnread = (fields: Fields, key: string) => reads.get(fields)?.has(key) === false
+    return then(validate(recording(json, reads)), () => resultOf(prune(json, output, isUnread)))
+  }
+
+  return then(known === undefined ? validate(json) : { value: known.output }, (verdict) => {
+    if (verdict.issues !== undefined) return stripUnread(undefined)
+    const kept = prune(json, verdict.value, () => true)
+    if (kept === json) return { value }
+    return then(validate(kept), (again) =>
+      again.issues === undefined && isSame(again.value, verdict.value)
+        ? resultOf(kept)
+        : stripUnread(verdict.value),
+    )
+  })
+}
+
+/**
+ * Strips a partial result. A contract has no schema for those, so a part is stripped only if it
+ * fits the schema of the result, or of an item where the result is a list.
+ */
+export function stripPart(schema: StandardSchema, part: unknown): Eventually<Conforming> {
+  if (typeof part !== 'object' || part === null) return { value: part }
+  const { validate } = schema['~standard']
+  const json = parseJson(encodeJson(part))
+  const first = ({ value }: Conforming): Conforming => ({ value: (value as unknown[])[0] })
+  return then(validate(json), (whole) => {
+    if (whole.issues === undefined) return strip(schema, part, { json, output: whole.value })
+    // A schema that is not for a list reads nothing of one, and so leaves the part as it is.
+    const list = strip(schema, [part])
+    return isThenable(list) ? list.then(first) : first(list)
+  })
+}
+
+function then<T>(
+  verdict: Eventually<SchemaVerdict>,
+  next: (verdict: SchemaVerdict) => Eventually<T>,
+): Eventually<T> {
+  return isThenable(verdict) ? Promise.resolve(verdict).then(next) : next(verdict)
+}
+
+/** Drops the removable fields that `output` lacks. Unchanged parts keep their identity. */
+function prune(
+  json: unknown,
+  output: unknown,
+  isRemovable: (fields: Fields, key: string) => boolean,
+): unknown {
+  if (!isContainer(json)) return json
+  const other: Fields = Object(output)
+  const entries: [string, unknown][] = []
+  let isChanged = false
+  for (const [key, member] of Object.entries(json)) {
+    const isMissing = !Array.isArray(json) && !Object.hasOwn(other, key)
+    const kept =
+      isMissing && isRemovable(json, key) ? undefined : prune(member, other[key], isRemovable)
+    if (kept !== undefined) entries.push([key, kept])
+    isChanged ||= kept !== member
+  }
+  return isChanged ? withEntries(json, entries) : json
+}
+
+/** A view of a JSON value that notes which fields of each object are read. */
+function recording(json: unknown, reads: WeakMap<object, Set<PropertyKey>>): unknown {
+  if (!isContainer(json)) return json
+  const entries = Object.entries(json).map(
+    ([key, member]) => [key, recording(member, reads)] as const,
+  )
+  const copy = withEntries(json, entries)
+  if (Array.isArray(copy)) return copy
+  return new Proxy(copy, {
+    get(target, key) {
+      if (Object.hasOwn(target, key)) reads.set(json, (reads.get(json) ?? new Set()).add(key))
+      return Reflect.get(target, key)
+    },
+  })
+}
+
+/** Gives the kept fields their original values again, such as a Date in place of its text. */
+function restore(original: unknown, json: unknown, kept: unknown): unknown {
+  if (kept === json) return original
+  const source: Fields = Object(original)
+  if (source instanceof RawJson || typeof source.toJSON === 'function') return kept
+  const entries = Object.entries(kept as Fields).map(
+    ([key, member]) => [key, restore(source[key], (json as Fields)[key], member)] as const,
+  )
+  return withEntries(kept as Fields, entries)
+}
+
+/** Instances of classes other than Date never count as equal, since their state may be hidden. */
+function isSame(a: unknown, b: unknown): boolean {
+  if (a instanceof Date && b instanceof Date) return a.getTime() === b.getTime()
+  if (!isContainer(a) || !isContainer(b)) return Object.is(a, b)
+  const keys = Object.keys(a)
+  return keys.length === Object.keys(b).length && keys.every((key) => isSame(a[key], b[key]))
+}
+
+function isContainer(value: unknown): value is Fields {
+  if (typeof value !== 'object' || value === null) return false
+  const prototype = Object.getPrototypeOf(value)
+  return Array.isArray(value) || prototype === Object.prototype || prototype === null
+}
+
+function withEntries(like: Fields, entries: readonly (readonly [string, unknown])[]): object {
+  return Array.isArray(like) ? entries.map(([, member]) => member) : Object.fromEntries(entries)
+}
