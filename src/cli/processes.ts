@@ -1,7 +1,7 @@
 /** `mpreg run`, and `--processes` of `mpreg server start`: a process a core, under a supervisor. */
-import { statSync } from 'node:fs'
+import { existsSync, realpathSync, statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { resolve } from 'node:path'
+import { isAbsolute, resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { loadSupervisor, ProcessesError, type SuperviseOptions } from '../node/index.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
@@ -24,7 +24,11 @@ export function declareRunCommand(run: Command): void {
       if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
         throw new UsageError(`Program '${file}' does not exist.`)
       // Links are followed at each start, so that a reload finds a new release behind one.
-      return runProcesses({ program: resolve(file), args, count: processes })
+      const cwd = linkedDirectory()
+      const linked = resolve(cwd, file)
+      // `..` leads elsewhere from a link than from its target.
+      const program = isSameFile(linked, file) ? linked : resolve(file)
+      return runProcesses({ program, args, count: processes, cwd })
     })
 }
 
@@ -36,6 +40,16 @@ export async function runProcesses(options: SuperviseOptions): Promise<void> {
     if (!(error instanceof ProcessesError)) throw error
     throw new CommandFailure([`Error: ${error.message}`], { cause: error })
   }
+}
+
+/** The working directory as the shell names it, with its links unresolved. */
+function linkedDirectory(): string {
+  const { PWD = '' } = process.env
+  return isAbsolute(PWD) && isSameFile(PWD, '.') ? PWD : process.cwd()
+}
+
+function isSameFile(a: string, b: string): boolean {
+  return existsSync(a) && realpathSync.native(a) === realpathSync.native(b)
 }
 
 function processCount(text: string): number {

@@ -1,4 +1,5 @@
 /** `stopOnSignals` with a framework, with other handlers, and with parts that fail or hang. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { STEPS_IN_ORDER, startProgram, stopDuringWork } from './stopping-program.ts'
 
@@ -30,6 +31,36 @@ describe('stopOnSignals', () => {
 
     expect(await program.ended).toEqual([0, null])
     expect(program.steps()).toEqual(['work ended'])
+  })
+
+  it.each([
+    ['SIGTERM', 0],
+    ['SIGHUP', 129],
+  ] as const)(
+    'lets a request of a server that it was not given finish after %s',
+    async (signal, code) => {
+      const program = await startProgram('request', 'unlisted.ts')
+      const answer = fetch(program.url).then((response) => response.text())
+      await program.printed('request began')
+
+      program.signal(signal)
+      // The request lasts longer than the second for which the process lingers after its node.
+      await sleep(2_500)
+      program.goOn()
+
+      expect(await answer).toBe('answered')
+      expect(await program.ended).toEqual([code, null])
+    },
+  )
+
+  it('keeps the program running when systemd reloads it', async () => {
+    const program = await startProgram('server', 'unlisted.ts', { INVOCATION_ID: '1' })
+
+    program.signal('SIGHUP')
+    await expect.poll(program.log).toContain('SIGHUP is ignored')
+    program.signal()
+
+    expect(await program.ended).toEqual([0, null])
   })
 
   it('does not wait for such a program if a server keeps it alive', async () => {

@@ -4,8 +4,20 @@ import { once } from 'node:events'
 import path from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 
-export async function startProgram(variant: string, file = 'stopping.ts') {
-  const child = spawn(process.execPath, [path.join(import.meta.dirname, 'programs', file), variant])
+export async function startProgram(variant: string, file = 'stopping.ts', env = {}) {
+  const child = spawn(
+    process.execPath,
+    [path.join(import.meta.dirname, 'programs', file), variant],
+    {
+      env: {
+        ...process.env,
+        INVOCATION_ID: undefined,
+        NOTIFY_SOCKET: undefined,
+        SYSTEMD_EXEC_PID: undefined,
+        ...env,
+      },
+    },
+  )
   onTestFinished(() => void child.kill('SIGKILL'))
   const output = { out: '', log: '' }
   child.stdout.on('data', (text) => (output.out += text))
@@ -21,7 +33,7 @@ export async function startProgram(variant: string, file = 'stopping.ts') {
     log: () => output.log,
     printed: (line: string) => expect.poll(lines).toContain(line),
     goOn: () => child.stdin.write('\n'),
-    signal: () => child.kill('SIGTERM'),
+    signal: (signal: NodeJS.Signals = 'SIGTERM') => child.kill(signal),
   }
 }
 

@@ -226,8 +226,9 @@ export interface Node extends NamedSystems, Presence {
   attach(server: Server, options?: AttachOptions): Attachment
   /**
    * Ends the program on SIGINT (Ctrl-C) or SIGTERM: first the attached web servers, then the node
-   * with its consumers, then the process. A second signal ends the process at once. A program
-   * without a web server has until the default of `timeoutMs` to finish other work.
+   * with its consumers, then the process. A second signal ends the process at once. Running
+   * requests of other HTTP servers finish before the process ends. A program without a web server
+   * has until the default of `timeoutMs` to finish other work.
    */
   stopOnSignals(): void
   /**

@@ -3,6 +3,7 @@
  * it starts it again.
  */
 import type { Env } from '../../base/index.ts'
+import { watchRequests } from '../runtime/running-requests.ts'
 import type { Drain } from './drain.ts'
 import { leaveService } from './graceful-stop.ts'
 
@@ -34,6 +35,7 @@ export class Restart {
   constructor(deps: RestartDeps) {
     this.supervisor = deps.supervisor
     this.#deps = deps
+    if (deps.supervisor !== undefined) watchRequests()
   }
 
   /**
@@ -64,6 +66,7 @@ export async function endForRestart(stop: () => Promise<void>): Promise<void> {
   const isHandled = process.listenerCount('SIGTERM') > 0
   if (isHandled) process.emit('SIGTERM', 'SIGTERM')
   await stop()
+  if (!isHandled) await watchRequests().finish(PROGRAM_ENDS_MS)
   if (isHandled) setTimeout(() => process.exit(), PROGRAM_ENDS_MS).unref()
   else process.exit()
 }

@@ -76,6 +76,10 @@ export interface MachineReport {
   readonly ended: readonly number[]
   /** Null unless the last reload was given up. */
   readonly reloadFailure: ProcessFailure | null
+  /**
+   * During a reload, the id of the node from its process's `closing` until its successor serves.
+   */
+  readonly replacedNode?: string | undefined
 }
 
 /** The place of one process. */
@@ -100,6 +104,8 @@ export type ToSupervisor =
   | { readonly mpreg: 'prepared' }
   | ({ readonly mpreg: 'ready' } & ProcessAddresses)
   | { readonly mpreg: 'alive' }
+  /** The process has drained, and is about to stop its node while the others go on. */
+  | { readonly mpreg: 'closing' }
   | { readonly mpreg: 'claim'; readonly key: string; readonly dueMs: number }
   | { readonly mpreg: 'failing'; readonly reason: string }
 

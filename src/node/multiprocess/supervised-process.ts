@@ -11,6 +11,7 @@ import type { Settings } from '../../settings/index.ts'
 import { loadDirectoryLock } from '../../storage/index.ts'
 import { leaveService } from '../lifecycle/graceful-stop.ts'
 import { storageDirectory } from '../persistence/storage-directory.ts'
+import { watchRequests } from '../runtime/running-requests.ts'
 import { type Listeners, mainProtocol } from '../sessions/listeners.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import type { CallCounts } from './calls/machine-call.ts'
@@ -44,6 +45,11 @@ const NOTICE_MS = 500
  * such as event streams, never end.
  */
 const REQUESTS_MS = 3_000
+/**
+ * The other processes hear within this time that this one is closing. They then hold their calls to
+ * its queues, and those that they have sent already are answered.
+ */
+const CLOSING_MS = 300
 /** What the program may take to end after its node has stopped. */
 const PROGRAM_ENDS_MS = 10_000
 /**
@@ -72,6 +78,7 @@ export class SupervisedProcess implements MachineView {
   readonly #drainMs: number
   readonly #channel = new SupervisorChannel(() => void this.#end())
   readonly #servers = new SharedServers()
+  readonly #requests = watchRequests()
   /** Both are set by {@link assign}. */
   #assignment!: Assignment
   #own!: ProcessSettings
@@ -293,6 +300,10 @@ export class SupervisedProcess implements MachineView {
       await leaveService(host.env, host.drain, leftMs())
     else await until(() => calls.isIdle(), leftMs())
     host.drain.hasLeftService = true
+    if (this.#isReplaced) {
+      this.#channel.send({ mpreg: 'closing' })
+      await sleep(CLOSING_MS)
+    }
     for (const { count, what } of host.drain.left())
       host.env.log.scope('server').warn(`the process stops with ${count} ${what}`)
   }
@@ -309,13 +320,12 @@ export class SupervisedProcess implements MachineView {
       if (this.#channel.isOrphaned)
         rmSync(this.#assignment.directory, { recursive: true, force: true })
     })
+    const deadlineMs = performance.now() + this.#drainMs
     await this.leave()
     if (this.#signal === 'none') process.emit('SIGTERM', 'SIGTERM')
-    if (this.#signal === 'unhandled') {
-      await node.stop()
-      process.exit()
-    }
-    await this.#stopped.promise
+    await (this.#signal === 'unhandled' ? node.stop() : this.#stopped.promise)
+    await this.#requests.finish(deadlineMs - performance.now())
+    if (this.#signal === 'unhandled') process.exit()
     // Closes servers that the program has left open.
     if (process.connected) cluster.worker?.disconnect()
     setTimeout(() => process.exit(), PROGRAM_ENDS_MS).unref()

@@ -35,6 +35,7 @@ export class SupervisorChannel {
       // Without this, Node.js ends the process at once, and running calls with it.
       worker.exitedAfterDisconnect = true
       this.#isOrphaned = true
+      this.#report = { ...this.#report, replacedNode: undefined }
       for (const settle of this.#claims.splice(0)) settle(true)
       onStop()
     })

@@ -15,7 +15,9 @@ import {
 } from '../../base/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import type { WebServers } from '../web/web-servers.ts'
+import { watchRequests } from './running-requests.ts'
 import { closeWebServer, cutConnections, isStopStep, runStep, type StopStep } from './stop-steps.ts'
+import { supervisorOf } from './supervisor.ts'
 
 export type { StopStep }
 
@@ -120,6 +122,8 @@ export class ProgramStop {
     this.#isListening = true
     this.#hasOtherListeners = isHandled()
     for (const signal of SIGNALS) process.on(signal, this.#onSignal)
+    process.on('SIGHUP', this.#onHangUp)
+    watchRequests()
   }
 
   /**
@@ -146,6 +150,19 @@ export class ProgramStop {
     this.#ended = this.#stopAll()
   }
 
+  /** Without a listener, SIGHUP would end the process without a drain or a goodbye. */
+  readonly #onHangUp = (): void => {
+    if (process.listenerCount('SIGHUP') > 1 || this.#ended !== undefined) return
+    if (supervisorOf(null) === 'systemd') {
+      this.#log.warn(
+        'SIGHUP is ignored: this program has nothing to reload. Restart it, or start it with mpreg run',
+      )
+      return
+    }
+    process.exitCode = 128 + constants.signals.SIGHUP
+    this.#onSignal()
+  }
+
   async #stopAll(): Promise<void> {
     const limit = later(this.#timeoutMs, () => this.#giveUp())
     let servers = this.#closeServers()
@@ -159,9 +176,20 @@ export class ProgramStop {
     }
     await this.#attempt('the node', () => this.#node.stop())
     this.#waitingFor = 'servers and cleanup'
+    if (!this.#hasOtherListeners) await this.#finishRequests()
     await Promise.all([servers, this.#runList('cleanup')])
     clearTimeout(limit)
     later(LINGER_MS, () => this.#exitUnlessWorking())?.unref()
+  }
+
+  /** Waits for the requests of web servers that the program has neither attached nor listed. */
+  async #finishRequests(): Promise<void> {
+    const cut = await watchRequests().finish(this.#deadlineMs - performance.now() - LINGER_MS)
+    if (cut === 0) return
+    process.exitCode = 1
+    this.#log.error(
+      `stopOnSignals: ${cut} HTTP requests have not ended. If they need longer, raise timeoutMs`,
+    )
   }
 
   /**

@@ -305,6 +305,7 @@ export class NodeHost {
       settings,
       storage: () => this.storage.open(),
       coordination: () => this.systems.of(namedSystems.coordination).api,
+      replacedNode: machine && (() => machine.report.replacedNode),
       claimOnMachine: machine && ((key, dueMs) => machine.claim(key, dueMs)),
       ledger: () => this.systems.of(namedSystems.ledger).api,
       nodeId: this.nodeId,

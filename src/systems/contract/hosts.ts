@@ -53,6 +53,11 @@ export interface SystemHost {
    */
   readonly claimOnMachine?: ((key: string, dueMs: number) => Promise<boolean>) | undefined
   /**
+   * Set only where the node is one of several processes of a machine. During a reload, it returns
+   * the id of the node whose old process is closing and whose new one does not serve yet.
+   */
+  readonly replacedNode?: (() => string | undefined) | undefined
+  /**
    * Returns the node's tamper-evident ledger, to which records can be added once the node has
    * started. Returns undefined if the node keeps no ledger.
    */

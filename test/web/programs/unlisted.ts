@@ -4,13 +4,21 @@
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { createNode } from '../../../src/node/index.ts'
 
 const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'WARNING' })
 await node.start()
 node.stopOnSignals()
 if (process.argv[2] === 'server') await once(createServer().listen(0, '127.0.0.1'), 'listening')
-console.log('ready')
+if (process.argv[2] === 'request') {
+  const server = createServer((_request, response) => {
+    console.log('request began')
+    process.stdin.once('data', () => response.end('answered'))
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  console.log((server.address() as AddressInfo).port)
+} else console.log('ready')
 
 // The test writes a line when the work may end.
 await once(process.stdin, 'data')

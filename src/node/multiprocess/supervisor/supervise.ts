@@ -22,6 +22,7 @@ import {
   type ToSupervisor,
 } from '../messages.ts'
 import type { Spawned } from './child-process.ts'
+import { rescueHandedConnections } from './handed-connections.ts'
 import { createPortPlan } from './machine-ports.ts'
 import { type ProcessEvents, Supervisor } from './supervisor.ts'
 
@@ -30,6 +31,8 @@ export interface SuperviseOptions {
   readonly program: string
   readonly args: readonly string[]
   readonly count: number
+  /** The working directory of the processes. A link in it is followed at each start. */
+  readonly cwd?: string | undefined
   /** Gets the addresses of the first process once all are up. */
   onReady?(addresses: ProcessAddresses): void
 }
@@ -45,6 +48,7 @@ const TOUCH_MS = 3_600_000
 export async function supervise({
   args,
   count,
+  cwd,
   onReady = ignore,
   program,
 }: SuperviseOptions): Promise<void> {
@@ -54,7 +58,7 @@ export async function supervise({
   const env = createRealEnv({ log })
   const directory = makeDirectory()
   cluster.schedulingPolicy = cluster.SCHED_RR
-  cluster.setupPrimary({ exec: program, args: [...args] })
+  cluster.setupPrimary({ exec: program, args: [...args], ...(cwd && { cwd }) })
   const host = {
     directory,
     spawn,
@@ -101,6 +105,9 @@ function spawn(number: number, events: ProcessEvents): Spawned {
     if (typeof message?.mpreg === 'string') events.message(message as ToSupervisor)
   })
   worker.on('listening', events.listening)
+  rescueHandedConnections(worker.process, () =>
+    Object.values(cluster.workers ?? {}).some((other) => other !== worker && other?.isConnected()),
+  )
   // Left alone, the module passes connections to a dead process until both of these events have
   // come.
   for (const event of ['disconnect', 'exit']) worker.once(event, () => worker.disconnect())

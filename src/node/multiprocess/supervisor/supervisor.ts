@@ -72,6 +72,7 @@ export class Supervisor {
    */
   #mayGiveUp = true
   #isReloading = false
+  #replacedNode: string | undefined
   /** A reload was asked for, and has not begun. */
   #isReloadDue = false
   #reloadFailure: ProcessFailure | null = null
@@ -124,6 +125,7 @@ export class Supervisor {
       processes: this.#slots.map((slot) => slot.report()),
       ended: [...this.#ended],
       reloadFailure: this.#reloadFailure,
+      replacedNode: this.#replacedNode,
     }
   }
 
@@ -191,6 +193,11 @@ export class Supervisor {
       case 'alive':
         this.#onHeartbeat(child)
         break
+      case 'closing':
+        if (!this.#isReloading || child.phase !== 'stopping') break
+        this.#replacedNode = child.addresses?.url
+        this.#publish()
+        break
       case 'claim':
         child.spawned.send({ mpreg: 'claimed', isGranted: this.#claim(message.key, message.dueMs) })
         break
@@ -243,6 +250,7 @@ export class Supervisor {
     child.enter('ready')
     if (child.phase !== 'ready') return
     slot.url = addresses.url
+    if (this.#replacedNode === slot.url) this.#replacedNode = undefined
     slot.cancelTimer = this.#env.timers.after(STABLE_MS, () => {
       this.#mayGiveUp = false
       slot.failuresInRow = 0
@@ -309,6 +317,8 @@ export class Supervisor {
     const isUp = (slot: Slot): number => Number(isServing(slot.report()))
     for (const slot of this.#slots.toSorted((a, b) => isUp(a) - isUp(b) || b.number - a.number)) {
       const problem = await this.#replace(slot)
+      this.#replacedNode = undefined
+      this.#publish()
       if (this.#state !== 'running') return
       if (problem === undefined) continue
       const reason = `the new process ${slot.number} ${problem}`

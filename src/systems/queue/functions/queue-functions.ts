@@ -15,6 +15,7 @@ import { inspectFunctions } from './inspect-functions.ts'
 import { jobFunctions } from './job-functions.ts'
 import { mergeFunction } from './merge-function.ts'
 import { QueueAccess, type QueueFunctionsDeps } from './queue-access.ts'
+import { ReplacedProcess } from './replaced-process.ts'
 import { scheduleFunctions } from './schedule-functions.ts'
 import { sendFunctions } from './send-functions.ts'
 import { topicFunctions } from './topic-functions.ts'
@@ -45,5 +46,6 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     ...clusterFunctions(access, queues),
     mergeFunction(access),
   ]
-  return { functions, jobs }
+  const replaced = new ReplacedProcess(host, access)
+  return { functions: functions.map((fn) => replaced.awaiting(fn)), jobs }
 }
