@@ -2,7 +2,7 @@
  * Checks of the options a program passes. A variable that is not set or a misspelt name is
  * corrected in a minute if it is rejected at once. Taken for a default, it shows in production.
  */
-import { describeThrown } from './thrown.ts'
+import { maskCredentials } from './text/mask-credentials.ts'
 
 export interface OptionRule {
   readonly holds: (value: unknown) => boolean
@@ -13,6 +13,8 @@ export interface OptionRule {
 export type OptionRules<T> = { readonly [K in keyof Required<T>]: OptionRule }
 
 const NAMES_MAX = 20
+/** Options whose value is not shown even if it has the wrong type. */
+const SECRET_OPTION = /token|apiKey|password|secret|^tls$|^headers$/i
 
 /**
  * The first option that is unknown or not what it may be, as a sentence; undefined if all are fine.
@@ -25,7 +27,7 @@ export function optionProblem(
   rules: Readonly<Record<string, OptionRule>>,
 ): string | undefined {
   if (typeof given !== 'object' || given === null)
-    return `the options of ${where} must be an object, got ${shown(given)}`
+    return `the options of ${where} must be an object, got ${shown(given, true)}`
   for (const name in given) {
     const value = (given as Readonly<Record<string, unknown>>)[name]
     if (value === undefined) continue
@@ -33,15 +35,22 @@ export function optionProblem(
     if (rule === undefined)
       return `${where} has no option '${name}'; there are ${Object.keys(rules).slice(0, NAMES_MAX).join(', ')}`
     if (!rule.holds(value))
-      return `option '${name}' of ${where} must be ${rule.wanted}, got ${shown(value)}`
+      return `option '${name}' of ${where} must be ${rule.wanted}, got ${shown(value, SECRET_OPTION.test(name))}`
   }
   return undefined
 }
 
-function shown(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, 100))
-  return typeof value === 'object' && value !== null
-    ? describeThrown(value).message.slice(0, 100)
+/** Objects are named by their class only: a pool or a client holds its password. */
+function shown(value: unknown, isSecret: boolean): string {
+  if (typeof value === 'function') return 'a function'
+  if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : 'a list'
+  if (typeof value === 'object' && value !== null) {
+    const name: unknown = Object.getPrototypeOf(value)?.constructor?.name
+    return name && name !== 'Object' ? `an instance of ${name}` : 'an object'
+  }
+  if (isSecret && value) return `a ${typeof value}`
+  return typeof value === 'string'
+    ? JSON.stringify(maskCredentials(value).slice(0, 100))
     : String(value)
 }
 

@@ -18,7 +18,7 @@ import { type FormatFlags, formatOption, printBody, printShort } from './output/
 import { indentJson } from './output/json-output.ts'
 import { listAt, numberAt, objectAt, textAt } from './output/json-value.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
-import { queueTable } from './output/queue-table.ts'
+import { queueTable, wideQueueTable } from './output/queue-table.ts'
 import { zonedTime } from './output/table.ts'
 import { blockedJobs, declareJobs } from './queue-jobs.ts'
 import { confirmed } from './terminal/confirm.ts'
@@ -116,14 +116,18 @@ function declareQueues(queue: Command): void {
   connecting(queue.command('list'))
     .description('List the queues of all nodes that the node knows.')
     .argument('[pattern]', 'list only matching names; * and # are wildcards')
+    .option('--wide', 'show the options of each queue in place of its counts, as release 0.2.0 did')
     .addOption(formatOption('table'))
-    .action((pattern: string | undefined, { format = 'table', ...flags }: ListedFlags) =>
-      withClient(flags, async (client) => {
-        const text = await ask(client, 'queue_list', { pattern: pattern ?? null })
-        const body =
-          format === 'table' ? await queueTable(client, text, pattern) : `{"queues":${text}}`
-        printBody(body, format)
-      }),
+    .action(
+      (
+        pattern: string | undefined,
+        { format = 'table', wide, ...flags }: ListedFlags & { wide?: boolean },
+      ) =>
+        withClient(flags, async (client) => {
+          const text = await ask(client, 'queue_list', { pattern: pattern ?? null })
+          if (format !== 'table') return printBody(`{"queues":${text}}`, format)
+          printBody(wide ? wideQueueTable(text) : await queueTable(client, text, pattern), format)
+        }),
     )
 
   onQueue(

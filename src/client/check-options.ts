@@ -200,7 +200,14 @@ export function checkOptions(where: keyof typeof RULES, given: object): void {
  */
 export function connectOptions(target: string | ClientOptions, second: unknown): ClientOptions {
   const options = typeof target === 'string' ? { url: target } : target
-  return is.object.holds(second) ? Object.assign({}, second, options) : options
+  if (!is.object.holds(second)) return options
+  // Release 0.2.0 ignored the second argument, so what is wrong in it must not fail the program.
+  const valid = Object.entries(second as object).filter(([name, value]) => {
+    const problem = optionProblem('connect', { [name]: value }, RULES.connect)
+    if (problem !== undefined) console.warn(`mpreg ignores an option: ${problem}`)
+    return problem === undefined
+  })
+  return { ...Object.fromEntries(valid), ...options }
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   DeadlineQueue,
   type Env,
   type LogScope,
+  maskCredentials,
   TransientMap,
 } from '../base/index.ts'
 import {
@@ -132,7 +133,8 @@ export class NodeClient extends ClientBase {
     checkOptions('connect', options)
     const env = options.env ?? createRealEnv({ log: consoleLogWith(options.logDebugScopes) })
     super(env, options)
-    this.#options = options
+    // Only messages read the URL from there.
+    this.#options = { ...options, url: maskCredentials(options.url) }
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS
     this.#env = env
     const { clock, log, random, timers } = env
@@ -149,7 +151,7 @@ export class NodeClient extends ClientBase {
         const seconds = Math.round(pending.timeoutMs) / 1000
         pending.reject(
           pending.sent
-            ? new RequestTimeoutError(`no answer from ${options.url} within ${seconds} s`)
+            ? new RequestTimeoutError(`no answer from ${this.#options.url} within ${seconds} s`)
             : this.#notConnected(`within ${seconds} s`),
         )
       },
@@ -169,7 +171,7 @@ export class NodeClient extends ClientBase {
     this.#publisher = this.#createPublisher()
     this.#followed = createFollowed({
       ...shared,
-      url: options.url,
+      url: this.#options.url,
       log: this.#log,
       ask: (...request) => this.#ask(...request),
     })

@@ -16,14 +16,25 @@ export class FilePathError extends Error {
  *
  * @param folder where a relative path begins: the folder of the file that names it. Without it, the
  *   path stays relative.
- * @throws FilePathError for the home of another user
+ * @throws FilePathError for the home of another user, and for a user who has none
  */
 export function filePath(written: string, folder?: string): string {
-  if (/^~[\\/]/.test(written) || written === '~') return join(homedir(), written.slice(1))
+  if (/^~[\\/]/.test(written) || written === '~') return join(home(), written.slice(1))
   if (/^~[\w.-]+[\\/]/.test(written)) {
     throw new FilePathError(
       'begins with the home of another user, which is not looked up: write the whole path, or ./~ for a folder of that name',
     )
   }
   return folder === undefined ? written : resolve(folder, written)
+}
+
+function home(): string {
+  try {
+    return homedir()
+  } catch (cause) {
+    throw new FilePathError(
+      'begins with ~, and this user has no home directory: write the whole path, or set HOME',
+      { cause },
+    )
+  }
 }

@@ -1,5 +1,5 @@
 /** Answers that are refusals, and the failure to get a port. */
-import { listenAdvice } from '../base/index.ts'
+import { listenAdvice, maskCredentials } from '../base/index.ts'
 import { MpregError, type RefusalReason } from '../wire/index.ts'
 
 /** Ends a request with this HTTP status. The message is what the client reads. */
@@ -17,7 +17,7 @@ export class RequestRefusal extends MpregError {
     valid: readonly string[] = [],
     reason?: RefusalReason,
   ) {
-    super(message)
+    super(maskCredentials(message))
     this.name = 'RequestRefusal'
     this.status = status
     this.valid = valid

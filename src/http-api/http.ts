@@ -5,7 +5,7 @@
  * parameters are checked by the routes, whose complaints say what would have been valid.
  */
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { type Clock, Histogram, type LogScope } from '../base/index.ts'
+import { type Clock, Histogram, type LogScope, maskCredentials } from '../base/index.ts'
 import { logOncePer, nearestName } from '../telemetry/index.ts'
 import type { TrustedProxies } from '../transport/index.ts'
 import type { MonitoringError } from '../wire/index.ts'
@@ -149,8 +149,8 @@ function addRoute(
       const answer = await route.reply(asked)
       if (answer instanceof StreamAnswer) return reply.type(answer.contentType).send(answer.stream)
       if (answer instanceof TextAnswer)
-        return reply.code(answer.status).type(answer.contentType).send(answer.text)
-      return reply.type(JSON_TYPE).send(JSON.stringify(answer))
+        return reply.code(answer.status).type(answer.contentType).send(maskCredentials(answer.text))
+      return reply.type(JSON_TYPE).send(maskCredentials(JSON.stringify(answer)))
     },
   })
 }

@@ -1,4 +1,5 @@
 /** Finds protections that have no effect, although each setting is valid by itself. */
+import { maskCredentials } from '../base/index.ts'
 import { keyIn, type Place } from './report.ts'
 import type { Settings } from './schema.ts'
 
@@ -15,6 +16,12 @@ export function checkCredentials(settings: Settings, place: Place): void {
       .setting('monitoringTls')
       .badValue(`needs a certificate: set ${keyIn(place, 'tlsCertFile')}`)
   warnOfUnused(settings, place)
+  if ([...settings.peers, settings.connect ?? ''].some((url) => maskCredentials(url) !== url))
+    place
+      .setting(settings.peers.length > 0 ? 'peers' : 'connect')
+      .warn(
+        `a URL holds a credential, and URLs name nodes in reports: use ${keyIn(place, 'peerAuthToken')}`,
+      )
 }
 
 /** Secrets of nodes that others have, too. */

@@ -195,6 +195,22 @@ describe('defaults from the environment', () => {
     expect([settings.persistenceConfig, warnings]).toEqual([null, []])
   })
 
+  it('fill in what a program leaves open, and replace nothing that it sets', () => {
+    const ofUnit = settingsFromEnvironment({
+      MPREG_DEFAULTS__DRAIN_SECONDS: '30',
+      MPREG_DEFAULTS__PORT: '7400',
+      MPREG_DEFAULTS__PERSISTENCE_CONFIG__MODE: 'sqlite',
+      MPREG_DEFAULTS__PERSISTENCE_CONFIG__DATA_DIR: resolve('/state'),
+      MPREG_NAME: 'oak',
+    })
+    const settingsOf = (own: object) => resolveSettings({ ...own, ...ofUnit }).settings
+    const postgres = { mode: 'postgres', postgresUrl: 'postgres://db/shop' }
+    const own = { drainSeconds: 90, persistenceConfig: postgres }
+    expect(settingsOf({ ...own, name: 'elm' })).toMatchObject({ ...own, port: 7400, name: 'oak' })
+    for (const partial of [{}, { persistenceConfig: { mode: 'sqlite' } }])
+      expect(settingsOf(partial).persistenceConfig?.dataDir).toBe(resolve('/state'))
+  })
+
   it('hold without a file, and for programs', () => {
     expect(operatorSettings({ environment }).settings).toMatchObject({ port: 7400, name: 'image' })
     expect(settingsFromEnvironment({ ...environment, MPREG_PORT: '1' })).toMatchObject({

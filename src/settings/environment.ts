@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
 import { nearestName } from '../telemetry/index.ts'
-import { type AnyKind, type AnySetting, checkFields } from './kinds.ts'
+import { type AnyKind, type AnySetting, checkFields, isObject } from './kinds.ts'
 import { type GivenSetting, overlaid, valueOfText } from './layers.ts'
 import { camelCase, Place, quote } from './report.ts'
 import { type SettingsInput, settingFields } from './schema.ts'
@@ -17,11 +17,17 @@ import { isOtherVariable, type SettingVariable, settingVariables } from './varia
  */
 export const DEFAULTS = 'MPREG_DEFAULTS__'
 
+/** A symbol survives spreading, and is not taken for a setting. */
+const FALLBACKS = Symbol('MPREG_DEFAULTS')
+
 export type Environment = Readonly<Record<string, string | undefined>>
 
 /**
  * The settings that environment variables give, for a program to use as it likes: `createNode({
  * port: 7400, ...settingsFromEnvironment() })`.
+ *
+ * The values of `MPREG_DEFAULTS__` variables can be read from the result, but spreading it does not
+ * put them over the program's own settings. `createNode` uses them where the program sets nothing.
  *
  * A variable that may be a mistyped setting is reported as a warning of the process.
  *
@@ -39,7 +45,28 @@ export function settingsFromEnvironment(environment: Environment = process.env):
   place.throwProblems()
   for (const warning of [...warnings, ...place.warningLines()])
     process.emitWarning(warning, 'SettingsWarning')
+  const isChosen = new Set(chosen.map(({ path }) => camelCase(path[0] ?? '')))
+  const fallbacks = Object.entries(settings ?? {}).filter(([key]) => !isChosen.has(key))
+  for (const [key] of fallbacks) Object.defineProperty(settings, key, { enumerable: false })
+  if (fallbacks.length > 0)
+    Object.assign(settings as object, { [FALLBACKS]: Object.fromEntries(fallbacks) })
   return settings as SettingsInput
+}
+
+/**
+ * Fills in the defaults that {@link settingsFromEnvironment} has left among a program's settings.
+ */
+export function withEnvironmentDefaults(input: SettingsInput): SettingsInput {
+  const fallbacks = (input as { readonly [FALLBACKS]?: unknown } | null)?.[FALLBACKS]
+  return fallbacks === undefined ? input : (underlay(fallbacks, input) as SettingsInput)
+}
+
+/** Tables are merged field by field, as they are for a settings file. */
+function underlay(fallback: unknown, given: unknown): unknown {
+  if (given === undefined) return fallback
+  if (!isObject(fallback) || !isObject(given)) return given
+  const merged = Object.entries(fallback).map(([key, value]) => [key, underlay(value, given[key])])
+  return { ...given, ...Object.fromEntries(merged) }
 }
 
 export interface GivenByEnvironment {

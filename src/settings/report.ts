@@ -2,7 +2,7 @@
  * Problems found while reading settings: where, what, and what to do. They are collected, so that
  * one start shows all of them.
  */
-import { snakeCase } from '../base/index.ts'
+import { maskCredentials, snakeCase } from '../base/index.ts'
 import { nearestName } from '../telemetry/index.ts'
 
 export type SettingsProblemCode =
@@ -222,7 +222,7 @@ export class Place {
   warn(message: string): void {
     const { givenBy = this.key } = this.origin
     this.#findings.warnings.push({
-      text: givenBy === '' ? message : `${givenBy}: ${message}`,
+      text: maskCredentials(givenBy === '' ? message : `${givenBy}: ${message}`),
       isOfDocument: givenBy === this.key,
     })
   }
@@ -250,8 +250,9 @@ function describeValue(value: unknown, secret: boolean): string {
   }
 }
 
-/** `text` in double quotes on one line, cut when long. */
-export function quote(text: string): string {
+/** The text in double quotes on one line, without credentials, and cut when long. */
+export function quote(given: string): string {
+  const text = maskCredentials(given)
   return JSON.stringify(
     text.length > quotedCharactersMax ? `${text.slice(0, quotedCharactersMax)}…` : text,
   )

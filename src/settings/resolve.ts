@@ -2,9 +2,11 @@
  * From what was given to the settings a node runs with: checks, defaults, and the rules that
  * concern several settings at once.
  */
+
 import { isEncryptedUrl } from '../base/index.ts'
 import { createLogScopes, type LogScopes } from '../telemetry/index.ts'
 import { checkCredentials } from './credential-rules.ts'
+import { withEnvironmentDefaults } from './environment.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
 import { camelCase, keyIn, Place, snakeCase } from './report.ts'
 import { checkAreaPolicy, checkKeyRegistry, securityWarnings } from './routing-rules.ts'
@@ -41,7 +43,7 @@ export function resolveSettings(
   input: SettingsInput = {},
   options: ResolveOptions = {},
 ): ResolvedSettings {
-  return resolveGiven(input, new Place('code'), options)
+  return resolveGiven(withEnvironmentDefaults(input), new Place('code'), options)
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The rules that tie certificates, listeners and the addresses of other nodes together. */
 import { isEncryptedUrl, isLoopbackHost } from '../base/index.ts'
-import { keyIn, type Place } from './report.ts'
+import { keyIn, type Place, quote } from './report.ts'
 import type { Settings } from './schema.ts'
 
 /** The settings that list addresses at which nodes are dialled. */
@@ -44,7 +44,9 @@ function checkNoPlainListener(settings: Settings, place: Place): void {
   const forbidden = `is open to the network without TLS, which ${keyIn(place, 'tlsOnly')} forbids`
   for (const url of listen) {
     if (isEncryptedUrl(url) || isLoopbackHost(new URL(url).hostname)) continue
-    place.setting('listen').badValue(`"${url}" ${forbidden}: use wss, tcps or a loopback address`)
+    place
+      .setting('listen')
+      .badValue(`${quote(url)} ${forbidden}: use wss, tcps or a loopback address`)
   }
   if (monitoringEnabled && !monitoringTls && !isLoopbackHost(monitoringHost ?? host)) {
     const advice = `set ${keyIn(place, 'monitoringTls')}, or set ${keyIn(place, 'monitoringHost')} to 127.0.0.1`
@@ -55,7 +57,7 @@ function checkNoPlainListener(settings: Settings, place: Place): void {
 function checkNoPlainDial(settings: Settings, place: Place): void {
   const check = (key: keyof Settings, url: string): void => {
     if (isEncryptedUrl(url)) return
-    const problem = `"${url}" has no TLS, which ${keyIn(place, 'tlsOnly')} requires: use wss`
+    const problem = `${quote(url)} has no TLS, which ${keyIn(place, 'tlsOnly')} requires: use wss`
     place.setting(key).badValue(problem)
   }
   for (const key of NODE_LISTS) {

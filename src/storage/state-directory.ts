@@ -5,6 +5,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { StorageError } from './errors.ts'
 
 const FILE = 'mpreg.sqlite'
 /** Takes the place of a Python node's file. */
@@ -57,10 +58,26 @@ export function processDirectories(directory: string): { name: string; number: n
 function stateDirectory(): string {
   const { LOCALAPPDATA, XDG_STATE_HOME } = process.env
   if (process.platform === 'win32')
-    return join(LOCALAPPDATA ?? join(homedir(), 'AppData', 'Local'), 'mpreg')
-  if (process.platform === 'darwin')
-    return join(homedir(), 'Library', 'Application Support', 'mpreg')
-  return join(XDG_STATE_HOME || join(homedir(), '.local', 'state'), 'mpreg')
+    return join(LOCALAPPDATA ?? join(home(), 'AppData', 'Local'), 'mpreg')
+  if (process.platform === 'darwin') return join(home(), 'Library', 'Application Support', 'mpreg')
+  return join(XDG_STATE_HOME || join(home(), '.local', 'state'), 'mpreg')
+}
+
+/** @throws StorageError for a user whom the system does not know, as in some containers */
+function home(): string {
+  try {
+    return homedir()
+  } catch (cause) {
+    throw homeless({ cause })
+  }
+}
+
+function homeless(options: ErrorOptions): StorageError {
+  return new StorageError(
+    'storage_unavailable',
+    'this user has no home directory to keep the state in: name a directory with --persistence-dir or persistence_config.data_dir, or set HOME',
+    options,
+  )
 }
 
 /** Any text as the name of one folder. */

@@ -23,6 +23,7 @@ import {
   isThenable,
   type LogLevel,
   type LogScope,
+  maskCredentials,
 } from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'
 import { severity } from './log-levels.ts'
@@ -109,8 +110,8 @@ export function createLog(options: LogOptions): Log {
         timestamp: clock.wall(),
         level: recordLevel,
         scope,
-        message,
-        ...(cause !== undefined && { error: describeCause(cause) }),
+        message: maskCredentials(message),
+        ...(cause !== undefined && { error: maskCredentials(describeCause(cause)) }),
       }
       ring.keep(line)
       if (deliver(sink, render(line))) return
@@ -227,7 +228,8 @@ function deliver(sink: LogSink, record: string): boolean {
 
 /** `time` is UTC; `error` is there only when the record has a cause. */
 function renderJson({ timestamp, ...line }: LogLine): string {
-  return JSON.stringify({ time: new Date(Math.round(timestamp * 1000)).toISOString(), ...line })
+  const time = new Date(Math.round(timestamp * 1000)).toISOString()
+  return escapeControls(JSON.stringify({ time, ...line }))
 }
 
 const levelColours: Readonly<Record<LogLevel, string>> = {
@@ -307,8 +309,9 @@ function indent(text: string): string {
     .join('\n')
 }
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not reach a terminal or a line-based tool
-const controls = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029]/g
+const controls =
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not reach a terminal or a line-based tool
+  /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g
 
 function escapeControls(text: string): string {
   return text.replace(controls, (character) => {

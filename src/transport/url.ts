@@ -1,5 +1,6 @@
 /** URLs of this room: parsed for dialling, printed for logs, and advertised to others. */
 
+import { maskCredentials } from '../base/index.ts'
 import { InvalidUrlError } from './errors.ts'
 
 type DialScheme = 'ws' | 'wss' | 'tcp' | 'tcps'
@@ -28,7 +29,7 @@ export function parseDialUrl(given: string): DialTarget {
   const url = URL.canParse(text) ? new URL(text) : undefined
   const tcp = scheme === 'tcp' || scheme === 'tcps'
   if (url === undefined || url.hostname === '' || (tcp && url.port === '')) {
-    throw new InvalidUrlError(tcp ? `Invalid TCP URL: ${text}` : `Invalid WebSocket URL: ${text}`)
+    throw new InvalidUrlError(`Invalid ${tcp ? 'TCP' : 'WebSocket'} URL: ${maskCredentials(text)}`)
   }
   const defaultPort = scheme === 'wss' ? 443 : 80
   const port = url.port === '' ? defaultPort : Number(url.port)

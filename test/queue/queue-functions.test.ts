@@ -295,16 +295,21 @@ describe('a client without a library for queues', () => {
     expect(await call(fun, { queue_name: 'numbers', limit: 0 })).toEqual([])
   })
 
+  it('may give a wait or a delay that has just passed, which counts as none', async () => {
+    const queue = { queue_name: 'overdue' }
+    await call('queue_create', queue)
+    expect(await call('queue_receive', { ...queue, wait_seconds: -0.01 })).toEqual([])
+    await call('queue_nack', { ...queue, message_id: 'm', delay_seconds: -0.01 })
+  })
+
   it.each([
     ['queue_receive', { max_messages: 0 }],
     ['queue_receive', { max_messages: -1 }],
-    ['queue_receive', { wait_seconds: -1 }],
     ['queue_receive', { max_bytes: 0 }],
     ['queue_peek', { limit: -1 }],
     ['queue_peek', { max_bytes: -5 }],
     ['queue_dead_letters', { limit: -1 }],
     ['queue_dead_letters', { max_bytes: 0 }],
-    ['queue_nack', { message_id: 'm', delay_seconds: -1 }],
     ['queue_extend', { message_id: 'm', seconds: -1 }],
   ])('is refused by %s when it gives %o', async (fun, kwargs) => {
     await call('queue_create', { queue_name: 'numbers' })

@@ -71,9 +71,20 @@ export function registryPath(given: string | undefined): string {
   if (named !== undefined) return filePath(named)
   const directory =
     process.platform === 'win32'
-      ? process.env.APPDATA || join(homedir(), 'AppData', 'Roaming')
-      : process.env.XDG_CONFIG_HOME || join(homedir(), '.config')
+      ? process.env.APPDATA || join(home(), 'AppData', 'Roaming')
+      : process.env.XDG_CONFIG_HOME || join(home(), '.config')
   return join(directory, 'mpreg', 'registry.json')
+}
+
+function home(): string {
+  try {
+    return homedir()
+  } catch (cause) {
+    throw new CommandFailure(
+      'Error: This user has no home directory for the registry of clusters. Name a file with MPREG_REGISTRY, or set HOME.',
+      { cause },
+    )
+  }
 }
 
 /**

@@ -2,6 +2,7 @@
  * How a command ends: exit codes, and the output of a failure. Results go to standard output. A
  * failure takes few lines; its stack is printed only on request.
  */
+import { maskCredentials } from '../../base/index.ts'
 import { indentedLines, printable } from './lines.ts'
 
 export const EXIT_OK = 0
@@ -13,7 +14,7 @@ class PrintedError extends Error {
   readonly lines: readonly string[]
 
   constructor(text: string | readonly string[], options?: ErrorOptions) {
-    const lines = typeof text === 'string' ? [text] : text
+    const lines = (typeof text === 'string' ? [text] : text).map(maskCredentials)
     super(lines.join('\n'), options)
     this.lines = lines
   }
@@ -42,13 +43,13 @@ export function report(error: unknown, verbose: boolean): void {
     process.stderr.write(`${error.lines.map(printable).join('\n')}\n`)
   else
     process.stdout.write(
-      `${isDecorated(process.stdout) ? '❌ ' : ''}Unexpected error: ${printable(firstLine(error))}\n`,
+      `${isDecorated(process.stdout) ? '❌ ' : ''}Unexpected error: ${printable(maskCredentials(firstLine(error)))}\n`,
     )
   if (!verbose || !(error instanceof Error)) return
   const { stack } =
     error instanceof CommandFailure && error.cause instanceof Error ? error.cause : error
   if (stack !== undefined)
-    process.stderr.write(`${indentedLines(stack).map(printable).join('\n')}\n`)
+    process.stderr.write(`${indentedLines(maskCredentials(stack)).map(printable).join('\n')}\n`)
 }
 
 /**

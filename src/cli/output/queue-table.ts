@@ -50,6 +50,12 @@ export async function queueTable(client: Client, listed: string, pattern = '#'):
   return JSON.stringify({ queues })
 }
 
+/** The rows with the columns of release 0.2.0, for scripts that cut the table. */
+export function wideQueueTable(listed: string): string {
+  const queues = JSON.parse(listed) as readonly Readonly<Record<string, unknown>>[]
+  return JSON.stringify({ queues: queues.map(({ away: _away, trouble: _trouble, ...row }) => row) })
+}
+
 /** None from a node of an older release. */
 async function countsOf(client: Client, pattern: string): Promise<readonly QueueCounts[]> {
   try {

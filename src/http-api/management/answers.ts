@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { promisify } from 'node:util'
 import zlib from 'node:zlib'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { Clock, Random } from '../../base/index.ts'
+import { type Clock, maskCredentials, type Random } from '../../base/index.ts'
 import type { ManagementError } from '../../wire/index.ts'
 import type { RequestRefusal } from '../errors.ts'
 import { JSON_TYPE } from '../route.ts'
@@ -30,6 +30,8 @@ export class LargeMembers {
   }
 }
 
+/** These show the payloads of messages, which must stay as their senders wrote them. */
+const MESSAGE_PATHS = /\/(?:messages|dead-letters)$/
 /** Below this a compressed answer takes as many packets as the plain one. */
 const COMPRESSED_FROM = 1_400
 /**
@@ -76,7 +78,8 @@ export async function sendAnswer(
       ),
     )
   }
-  const text = JSON.stringify(members)
+  const json = JSON.stringify(members)
+  const text = MESSAGE_PATHS.test(request.routeOptions.url ?? '') ? json : maskCredentials(json)
   const tag = `W/"${createHash('sha1').update(text).digest('base64url')}"`
   // Browsers must not store it: they would show the age of what is unchanged as that of the whole
   // answer. Programs that remember the tag may.

@@ -7,7 +7,14 @@
  */
 
 import { join } from 'node:path'
-import { BoundedQueue, type Cancel, type Env, type LogScope, printable } from '../../base/index.ts'
+import {
+  BoundedQueue,
+  type Cancel,
+  type Env,
+  type LogScope,
+  maskCredentials,
+  printable,
+} from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import {
   type ChainedRecord,
@@ -97,7 +104,7 @@ export class Audit {
 
   /** Records an attempt. Resolves with the record's id once the record is on disk. */
   async record(attempt: Attempt): Promise<string> {
-    const record = this.#recordOf(attempt)
+    const record = this.#recordOf({ ...attempt, text: maskCredentials(attempt.text) })
     this.#latest.push(record)
     const hash = await this.#keep(record)
     const { actor, address, id, text } = record

@@ -2,7 +2,7 @@
  * Persists problems across node restarts. Each problem is stored when it begins, changes or ends,
  * and is kept for the length of the history.
  */
-import type { Cancel, Env } from '../../base/index.ts'
+import { type Cancel, type Env, maskCredentials } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
 import { PROBLEMS_KEPT_SECONDS, type ProblemBook } from '../../telemetry/index.ts'
 import { errorLine, type Problem } from '../../wire/index.ts'
@@ -29,7 +29,7 @@ export async function keepProblems(
   async function store(problem: Problem): Promise<void> {
     const expiresMs = ((problem.until ?? problem.last_at) + PROBLEMS_KEPT_SECONDS) * 1000
     try {
-      await keys.put(NAMESPACE, problem.id, JSON.stringify(problem), expiresMs)
+      await keys.put(NAMESPACE, problem.id, maskCredentials(JSON.stringify(problem)), expiresMs)
     } catch (error) {
       // The problem is stored with its next change. Failing that, it is missing from the history
       // after a restart.

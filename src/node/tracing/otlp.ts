@@ -23,7 +23,7 @@ import { errorLine } from '../../wire/index.ts'
 import { createSpanBatches, type SpanBatch } from './span-batches.ts'
 
 export interface OtlpOptions {
-  /** Of the collector; `/v1/traces` is added unless it ends with that. */
+  /** Of the collector; `/v1/traces` is added unless it ends with that, or answers 404 with it. */
   readonly endpoint: string
   /** Of the work that came without a context, the share that begins a trace. */
   readonly sampleRatio: number
@@ -70,7 +70,7 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
   const warnings = logOncePer({ clock, intervalMs: WARNING_INTERVAL_MS })
   const url = tracesUrl(options.endpoint)
   const shown = `${url.origin}${url.pathname}`
-  const exportBatch = createExporter(url.href)
+  const exportBatch = createFallingBack(url, new URL(options.endpoint))
 
   async function send(batch: SpanBatch): Promise<void> {
     const { failure, refused } = await exportBatch(batch)
@@ -170,6 +170,25 @@ interface Outcome {
   readonly failure: string | undefined
   /** Spans that were not taken. */
   readonly refused: number
+  /** The collector answered 404. */
+  readonly isNotFound?: boolean
+}
+
+/**
+ * Release 0.2.0 posted to a URL with a path of its own as it was given. So after a 404 the other of
+ * the two URLs is tried, and the one that the collector knows is kept.
+ */
+function createFallingBack(appended: URL, given: URL): (batch: SpanBatch) => Promise<Outcome> {
+  let current = createExporter(appended.href)
+  if (given.pathname === '/' || given.href === appended.href) return current
+  let other = createExporter(given.href)
+  return async (batch) => {
+    const outcome = await current(batch)
+    if (outcome.isNotFound !== true) return outcome
+    const second = await other(batch)
+    if (second.failure === undefined) [current, other] = [other, current]
+    return second
+  }
 }
 
 /**
@@ -221,6 +240,7 @@ function createExporter(url: string): (batch: SpanBatch) => Promise<Outcome> {
           resolve({
             failure: error === undefined ? 'the export failed' : errorLine(error),
             refused: batch.spans,
+            isNotFound: error !== undefined && 'code' in error && error.code === 404,
           })
       })
     })

@@ -2,7 +2,7 @@
  * What a directory of clusters is to this room, whatever it is made of. The lists that people and
  * programs write have the same fields, so these are written as they travel.
  */
-import { hostForUrl } from '../../base/index.ts'
+import { hostForUrl, maskCredentials } from '../../base/index.ts'
 import { MpregError } from '../../wire/index.ts'
 
 export interface FoundCluster {
@@ -69,6 +69,10 @@ export interface Registration {
 export class SourceError extends MpregError {
   override readonly name = 'SourceError'
   readonly code = 'discovery_source'
+
+  constructor(message: string, options?: ErrorOptions) {
+    super(maskCredentials(message), options)
+  }
 }
 
 /** Nodes of one source that are kept; the others are left out, with a remark. */

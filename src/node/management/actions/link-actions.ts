@@ -1,6 +1,6 @@
 /** What operators do to the part of a node in the fabric: its links, and what it announces. */
 import { Type } from 'typebox'
-import { counted } from '../../../base/index.ts'
+import { counted, maskCredentials } from '../../../base/index.ts'
 import { type ActionOutcome, actionsOn, NeededError } from '../../../systems/contract/index.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import type { NodeControl } from './node-control.ts'
@@ -85,10 +85,14 @@ export const linkActions = [
     async run(control, { input, name }): Promise<ActionOutcome> {
       const url = urlOf(control, input.url)
       if (isLinked(control, url))
-        return { status: 'unchanged', summary: `${name} is linked with ${input.url} already` }
+        return {
+          status: 'unchanged',
+          summary: `${name} is linked with ${maskCredentials(input.url)} already`,
+        }
       const outcome = await control.running.fabric.dialing.dial(url, 'cluster_get_or_open')
       if (outcome.kind === 'stopped') throw new Error('this node is shutting down')
-      if (outcome.kind !== 'linked') throw new Error(`${input.url}: ${outcome.error}`)
+      if (outcome.kind !== 'linked')
+        throw new Error(maskCredentials(`${input.url}: ${outcome.error}`))
       return {
         summary: `${name} is linked with ${outcome.nodeId}`,
         details: { node_id: outcome.nodeId, links: linksOf(control.running).length },

@@ -8,6 +8,7 @@ import {
   type Env,
   isUlid,
   type LogScope,
+  maskCredentials,
 } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
 import { intactEntries, type StateStorage } from '../../../storage/index.ts'
@@ -109,7 +110,12 @@ export class FabricChanges {
       { cluster_id: line.cluster_id, node_id: line.node_id },
     )
     this.#keys
-      ?.put(NAMESPACE, line.event_id, JSON.stringify(line), (line.at + CHANGES_KEPT_SECONDS) * 1000)
+      ?.put(
+        NAMESPACE,
+        line.event_id,
+        maskCredentials(JSON.stringify(line)),
+        (line.at + CHANGES_KEPT_SECONDS) * 1000,
+      )
       .catch((error: unknown) => {
         if (this.#log.debugOn)
           this.#log.debug(`a change was not stored id=${line.event_id}: ${errorLine(error)}`)

@@ -1,4 +1,5 @@
 /** A server of one's own that lists clusters as JSON, and takes those that register. */
+import { maskCredentials } from '../../../base/index.ts'
 import { listedClusters } from '../cluster-list.ts'
 import type { HttpAnswer, HttpAsk, SourceIo } from '../io.ts'
 import { jsonOf } from '../json-answer.ts'
@@ -24,7 +25,7 @@ export function httpListSource(config: SourceConfig, io: Pick<SourceIo, 'request
 
   return {
     protocol,
-    name: `${protocol} ${url}`,
+    name: `${protocol} ${maskCredentials(url)}`,
     intervalSeconds: config.discoveryInterval ?? 60,
     knowsClusters: true,
     async ask(signal) {

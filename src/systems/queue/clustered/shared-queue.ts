@@ -44,7 +44,7 @@ import type {
 } from '../core/queue.ts'
 import { QUEUE_FULL, type QueueInit, QueueState } from '../core/queue-state.ts'
 import type { ReceiveRequest, Receiver } from '../core/receivers.ts'
-import { checkCount, checkSeconds } from '../core/request-checks.ts'
+import { checkCount } from '../core/request-checks.ts'
 import { sendResult } from '../core/send-result.ts'
 import type { HeldMessages, Rejection, StoredMessage } from '../core/stored-message.ts'
 import type { QueueSubscriptionInit } from '../core/subscriptions.ts'
@@ -208,7 +208,6 @@ export class SharedQueue implements Queue {
   async receive(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     const { name, receivers } = this.#state
     checkCount(name, 'max', request.max)
-    checkSeconds(name, 'waitSeconds', request.waitSeconds)
     if (this.#state.isClosed) return []
     const callsBefore = this.#serveCalls
     const wasHeld = this.#state.isHeld

@@ -40,7 +40,7 @@ import { MessageTransfer } from './message-transfer.ts'
 import { PendingMessages } from './pending-messages.ts'
 import type { DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
 import type { ReceiveRequest } from './receivers.ts'
-import { checkCount, checkSeconds } from './request-checks.ts'
+import { checkCount } from './request-checks.ts'
 import { type HeldMessages, heldBySubscriber, type Rejection } from './stored-message.ts'
 import type { QueueSubscriptionInit } from './subscriptions.ts'
 
@@ -174,7 +174,6 @@ export class LocalQueue implements Queue {
     const { name, receivers } = this.#state
     const { waitSeconds = 0 } = request
     checkCount(name, 'max', request.max)
-    checkSeconds(name, 'waitSeconds', request.waitSeconds)
     this.#acknowledgements.noteReceive(request.subscriberId)
     // While messages are being fetched, an answer without any would be wrong.
     while (this.#store !== undefined && this.#rounds.isStoreAhead() && !this.#state.isClosed) {

@@ -6,7 +6,7 @@ import { type Call, RunningCall } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { MessageAttempt } from '../core/acknowledgements.ts'
 import { andThen } from '../core/and-then.ts'
-import { checkCount, checkSeconds } from '../core/request-checks.ts'
+import { checkCount } from '../core/request-checks.ts'
 import {
   attempt,
   consumer,
@@ -71,18 +71,17 @@ function receiveFunction(
       isLocal: boolean,
     ) => {
       checkCount(queueName, 'max_messages', max)
-      checkSeconds(queueName, 'wait_seconds', wait)
       checkCount(queueName, 'max_bytes', given)
       const bytesMax = access.bytesFor(call, given)
       const kwargs = () => ({
         max_messages: max,
-        wait_seconds: wait,
+        wait_seconds: Math.max(0, wait),
         subscriber_id: subscriberId,
         max_bytes: bytesMax,
       })
       return access.at(queueName, isLocal, call, kwargs, (queue) => {
         const leftSeconds = Math.max(0, (call.remainingMs() - ANSWER_MS) / 1000)
-        const waitSeconds = Math.min(wait, WAIT_SECONDS_MAX, leftSeconds)
+        const waitSeconds = Math.max(0, Math.min(wait, WAIT_SECONDS_MAX, leftSeconds))
         const request = {
           max: Math.min(max, MESSAGES_MAX),
           bytesMax,
@@ -183,7 +182,7 @@ function rejectFunction(access: QueueAccess): SystemFunction {
       delay: number | null,
       detail: string | null,
     ) => {
-      const delaySeconds = delay ?? undefined
+      const delaySeconds = delay === null ? undefined : Math.max(0, delay)
       const rejection = { attempt: which ?? undefined, requeue, delaySeconds, detail }
       return andThen(queue.durably.reject(id, subscriberId, rejection), (rejected) => ({
         rejected,

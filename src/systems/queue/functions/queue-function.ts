@@ -2,13 +2,12 @@
 import type { Call, FunctionOptions, ParameterInit } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { Queue } from '../core/queue.ts'
-import { checkCount, checkSeconds } from '../core/request-checks.ts'
+import { checkCount } from '../core/request-checks.ts'
 import { declare, localOnly, name, type QUEUE_FUNCTIONS } from './function-parts.ts'
 import type { QueueAccess } from './queue-access.ts'
 
 /** Numbers with these names are checked before the queue is looked for. */
 const CHECKS: Readonly<Record<string, typeof checkCount>> = {
-  delay_seconds: checkSeconds,
   limit: (queue, what, given) => checkCount(queue, what, given, 0),
   max_bytes: checkCount,
 }
