@@ -43,14 +43,15 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
     await fabric.settle(follow())
     expect(parts).toEqual([{ step: 1 }, USER])
 
-    // The hook sees what travels, and a subscriber with the contract would hide the field.
-    const published: unknown[] = []
-    for (const one of [node, fabric.node(0)])
-      one.usePublish({ before: ({ text }) => void published.push(JSON.parse(text).payload) })
+    // A subscriber with the contract would hide the field, so a queue without a schema listens.
+    await fabric.settle(client.queues.create('heard'))
+    await fabric.settle(client.queues.routeTopic('changed', 'heard'))
+    await fabric.advance(5_000)
     node.publish('changed', ROW)
     await fabric.settle(client.publish('changed', ROW))
-    await fabric.until(() => published.length === 2, 10_000)
-    expect(published).toEqual([USER, USER])
+    await fabric.advance(1_000)
+    const heard = await fabric.settle(client.queues.peek('heard'))
+    expect(heard.map(({ payload }) => payload)).toEqual([USER, USER])
 
     await fabric.settle(client.send('jobs', ROW))
     const job = await fabric.settle(node.submit('jobs', ROW))
