@@ -3,11 +3,13 @@ import {
   answeredError,
   CALL_INTERRUPTED,
   MpregError,
+  markAnswered,
   messageWithCause,
   NODE_STOPPING,
   REPEAT_UNKNOWN,
   RPC_CODES,
   RpcError,
+  type RpcErrorObject,
 } from '../wire/browser.ts'
 
 /**
@@ -183,12 +185,16 @@ export function rpcErrorOf(error: {
     return new ConnectionLostError(
       'the connection was lost before the answer; the call may have run',
     )
-  if (error.code === RPC_CODES.commandNotFound)
+  return markAnswered(classified(object))
+}
+
+function classified(object: RpcErrorObject): RpcError {
+  if (object.code === RPC_CODES.commandNotFound)
     return new CommandNotFoundError(object, messageWithCause(object))
-  const { waits } = (error.explanation ?? {}) as { readonly waits?: unknown }
-  if (error.code === RPC_CODES.timedOut && Array.isArray(waits))
+  const { waits } = (object.explanation ?? {}) as { readonly waits?: unknown }
+  if (object.code === RPC_CODES.timedOut && Array.isArray(waits))
     return new WaitForTimeoutError(object, waits as WireWait[])
-  if (error.code === RPC_CODES.overloaded)
+  if (object.code === RPC_CODES.overloaded)
     return new OverloadedError(object, messageWithCause(object))
   return answeredError(object)
 }

@@ -19,6 +19,8 @@ const TRANSIENT: ReadonlySet<unknown> = new Set([
  */
 const TRANSIENT_TEXT =
   /the node stopped while the function was running|\bfabric_(?!routing_disabled)[a-z_]+/
+/** The function was reached and ran. What the message says after this is about another call. */
+const NESTED_CALL_TEXT = 'NestedCallError: '
 
 const PAUSE_INITIAL_MS = 250
 const PAUSE_MAX_MS = 5_000
@@ -40,7 +42,8 @@ export function isTransientError(error: unknown, wasAnswered: boolean): boolean 
   // Members that are out of reach from the beginning may be a wrong setting: the caller should hear
   // of it.
   if (code === 'no_majority') return wasAnswered || missing?.length === 0
-  return TRANSIENT.has(code) || (code === 'execution_failed' && TRANSIENT_TEXT.test(`${message}`))
+  if (code !== 'execution_failed') return TRANSIENT.has(code)
+  return TRANSIENT_TEXT.test(`${message}`) && !`${message}`.includes(NESTED_CALL_TEXT)
 }
 
 /**

@@ -302,6 +302,8 @@ function watch(promise: Promise<unknown>): { isSettled: boolean } {
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
   promise.catch((error: unknown) => error)
 
+const RAN = { code: 'execution_failed', message: expect.stringContaining('NestedCallError') }
+
 describe('connecting', () => {
   it('takes the first seed that can be reached, and learns the others from it', async () => {
     const cluster = clusterOf('abc')
@@ -482,7 +484,22 @@ describe('failover', () => {
     cluster.at('a').answer = () => ({
       error: { code: RPC_CODES.overloaded, message: 'overloaded', details },
     })
-    await expect(cluster.settled(client.call('pay', 100))).rejects.toBeInstanceOf(OverloadedError)
+    await expect(cluster.settled(client.call('pay', 100))).rejects.toMatchObject(RAN)
+    expect(cluster.at('b').calls).toEqual([])
+  })
+
+  it('does not happen when an older node reports that a nested call found no function', async () => {
+    const cluster = clusterOf('ab')
+    cluster.at('b').listed = { load: { load_score: 5 } }
+    const client = await cluster.connect()
+    const details = 'Command not found: mail'
+    cluster.at('a').answer = () => ({
+      error: { code: RPC_CODES.commandNotFound, message: 'Command not found', details },
+    })
+    await expect(cluster.settled(client.call('pay'))).rejects.toMatchObject(RAN)
+    await expect(cluster.settled(client.callRaw({}, 'pay'))).rejects.toMatchObject(RAN)
+    const request = client.request([{ name: 'p', fun: 'pay' }])
+    await expect(cluster.settled(request)).rejects.toMatchObject(RAN)
     expect(cluster.at('b').calls).toEqual([])
   })
 

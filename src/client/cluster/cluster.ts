@@ -48,6 +48,7 @@ import { type Candidate, ClusterEndpoints } from './cluster-endpoints.ts'
 import { type ClusterLinks, createClusterLinks } from './cluster-links.ts'
 import { clustersIn, endpointsIn, isSeedsOnly } from './cluster-map.ts'
 import { ClusterTopics } from './cluster-topics.ts'
+import { withoutNestedRefusal } from './nested-refusals.ts'
 
 const REFRESH_INTERVAL_MS = 5_000
 const FAILURE_COOLDOWN_MS = 2_000
@@ -69,6 +70,8 @@ const NOT_FOUND_ANSWERS_MAX = 3
 interface ClusterRequest {
   /** What was sent, for errors. */
   readonly what: string
+  /** The functions that it calls, if the caller named them. */
+  readonly funs?: readonly string[]
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
   /** See {@link Repeatable}. */
@@ -247,7 +250,8 @@ class ClusterNodesClient extends ClientBase {
         const result = await send(client, deadlineMs - startedMs)
         this.#endpoints.answered(url, clock.monotonic() - startedMs)
         return result
-      } catch (error) {
+      } catch (thrown) {
+        const error = request.funs ? withoutNestedRefusal(thrown, request.funs) : thrown
         const repeated = await this.#repeatAtMachine<T>(error, url, deadlineMs, request.signal)
         if (repeated !== undefined) return repeated.result
         attempts.last = error
@@ -472,6 +476,7 @@ class ClusterNodesClient extends ClientBase {
     checkOptions('call', options)
     const request = {
       what: `'${fun}'`,
+      funs: [fun],
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
       signal: options.signal,
       idempotent: options.idempotent,
@@ -549,6 +554,7 @@ class ClusterNodesClient extends ClientBase {
     const { idempotent, ...init } = options
     const request = {
       what: `the request for ${cmds.map(({ fun }) => `'${fun}'`).join(', ')}`,
+      funs: cmds.map(({ fun }) => fun),
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
       signal: options.signal,
       idempotent,

@@ -83,7 +83,7 @@ export function createHubCalls(deps: HubCallsDeps) {
             answer = await deps.calls
               .functionAt(entryAt(hub, selector), true)
               .call(cmd, args, kwargs, call)
-            const failure = wayFailure(answer)
+            const failure = wayFailure(answer, cmd.fun)
             if (log.debugOn)
               log.debug(`call handed to hub fun=${fun} hub=${hub} outcome=${failure ?? 'answered'}`)
             if (failure === undefined) return answer
@@ -92,7 +92,7 @@ export function createHubCalls(deps: HubCallsDeps) {
           await deps.level()
           const found = deps.next(selector)
           if (found !== undefined) return deps.calls.functionAt(found).call(cmd, args, kwargs, call)
-          if (wayFailure(answer) !== NOT_FOUND) return answer
+          if (wayFailure(answer, cmd.fun) !== NOT_FOUND) return answer
           const details = `Command not found: ${fun}`
           throw new RpcError({
             code: RPC_CODES.commandNotFound,
@@ -155,12 +155,21 @@ const NOT_FOUND = 'fabric_route_not_found'
  * Why a call could not be placed; undefined: it was, or the rules of a node forbid it. Such a call
  * has not run anywhere.
  */
-function wayFailure(answer: unknown): string | undefined {
+function wayFailure(answer: unknown, fun: string): string | undefined {
   if (!(answer instanceof RawJson) || !answer.text.startsWith('{"error":"fabric_')) return undefined
-  const { error, refused_by } = answer.parse() as {
+  const {
+    command = fun,
+    error,
+    error_type,
+    refused_by,
+  } = answer.parse() as {
     readonly error: string
+    readonly command?: unknown
+    readonly error_type?: unknown
     readonly refused_by?: unknown
   }
+  // The function ran, and threw or returned the failure of another call.
+  if (error_type !== undefined || command !== fun) return undefined
   return refused_by === undefined && (error === NOT_FOUND || error === 'fabric_forward_failed')
     ? error
     : undefined

@@ -6,7 +6,7 @@
  * nor what was added to it.
  */
 import { describeThrown } from '../../base/index.ts'
-import type { RpcErrorObject } from '../../wire/index.ts'
+import { ownFailure, type RpcErrorObject } from '../../wire/browser.ts'
 
 export interface WorkerTask {
   /** `file:` URL. */
@@ -41,7 +41,7 @@ export default async function run(task: WorkerTask): Promise<WorkerOutcome> {
     }
     return { ok: true, value }
   } catch (error) {
-    return failureOf(error)
+    return failureOf(ownFailure(error))
   }
 }
 

@@ -258,9 +258,10 @@ describe('requests', () => {
     register('pay', () => {
       throw new RpcError({ code: 503, message: 'overloaded', details })
     })
-    expect(run({ name: 'p', fun: 'pay' }).error?.details).toBe(
-      `another node refused a call: ${details}`,
-    )
+    expect(run({ name: 'p', fun: 'pay' }).error).toMatchObject({
+      code: 1003,
+      details: `NestedCallError: the call ran, and a call within it failed: overloaded: ${details}`,
+    })
   })
 
   it('instrumented requests report every level', async () => {

@@ -26,7 +26,7 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
         const answer = {
           code: code as number,
           message,
-          details: carriable(ofAnother(details ?? null)),
+          details: carriable(details ?? null),
         }
         return explanation === undefined
           ? answer
@@ -44,13 +44,12 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
 }
 
 /**
- * A function may throw what a stopping node answered it. Unchanged, it would mean that the function
- * has not run, and clients would repeat the call.
+ * Whether an error object tells the caller that nothing has run, and that clients may therefore
+ * send the request to another node.
  */
-function ofAnother(details: unknown): unknown {
+export function invitesRepeat({ code, details }: RpcErrorObject): boolean {
+  if (code === RPC_CODES.commandNotFound) return true
   return typeof details === 'string' && details.startsWith(NODE_STOPPING)
-    ? `another node refused a call: ${details}`
-    : details
 }
 
 /** Details as they can be sent. An error is answered even if its details have no JSON form. */

@@ -1,5 +1,11 @@
 /** The answer to a request that was made in this process. */
-import { answeredError, parseJson, type RpcErrorObject, remoteFailure } from '../../wire/index.ts'
+import {
+  answeredError,
+  markAnswered,
+  parseJson,
+  type RpcErrorObject,
+  remoteFailure,
+} from '../../wire/index.ts'
 
 /**
  * The result of a command.
@@ -14,6 +20,6 @@ export function resultIn(answer: string, command: string, raises = true): unknow
   }
   const result = r?.[command]
   const failure = error ?? (raises ? remoteFailure(result) : undefined)
-  if (failure !== undefined) throw answeredError(failure)
+  if (failure !== undefined) throw markAnswered(answeredError(failure))
   return result
 }

@@ -21,6 +21,8 @@ import {
   floatText,
   type LossReason,
   messageWithCause,
+  NestedCallError,
+  ownFailure,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
@@ -36,7 +38,7 @@ import { bindArguments } from '../functions/parameters.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
 import type { CallMeters } from './call-meters.ts'
-import { failureObject } from './failure-object.ts'
+import { failureObject, invitesRepeat } from './failure-object.ts'
 import { type CallMiddleware, runHooked } from './middleware.ts'
 import type { Reporter } from './partial-results.ts'
 import type { RequestTimes } from './request-times.ts'
@@ -189,6 +191,8 @@ export abstract class Run {
   #openCalls: Set<RunningCall> | undefined
   /** When the request was answered or dropped, if it is measured, in monotonic milliseconds. */
   protected endedMs: number | undefined
+  /** Commands that have started, here or on another node. */
+  #commandsStarted = 0
   /** The function of this node that began last. Undefined: all that has begun runs elsewhere. */
   protected begun: RegisteredFunction | undefined
 
@@ -312,6 +316,7 @@ export abstract class Run {
   protected beginCall(cmd: Command, fn: CalledFunction): RunningCall {
     const { host, request, source } = this
     host.counters.commands++
+    this.#commandsStarted++
     const call = new RunningCall(
       request.u,
       cmd.name,
@@ -377,8 +382,23 @@ export abstract class Run {
     this.fail(new Error('the node stopped while the function was running'))
   }
 
-  fail(error: unknown): void {
-    if (!this.answered) this.failAs(error, failureObject(error, this.host.options.detailsWithStack))
+  fail(thrown: unknown): void {
+    if (this.answered) return
+    const { detailsWithStack } = this.host.options
+    const error = ownFailure(thrown)
+    const object = failureObject(error, detailsWithStack)
+    if (!this.#deniesHavingRun(object)) return this.failAs(error, object)
+    const nested = new NestedCallError({ message: messageWithCause(object) })
+    this.failAs(nested, failureObject(nested, detailsWithStack))
+  }
+
+  /**
+   * Whether an error would wrongly tell the caller that nothing has run. A function may have copied
+   * it from another call, or a node may have refused one command after others had started.
+   */
+  #deniesHavingRun(object: RpcErrorObject): boolean {
+    if (this.#commandsStarted > 1 && object.code === RPC_CODES.overloaded) return true
+    return this.begun !== undefined && invitesRepeat(object)
   }
 
   protected failAs(error: unknown, object: RpcErrorObject): void {
