@@ -49,6 +49,13 @@ export class Copies {
     return this.servedBefore === undefined && isOnly && this.direct.length === 1
   }
 
+  /** The node with this token gets its copy through a neighbour. */
+  addHop(peer: string, token: string): void {
+    const tokens = this.hops.get(peer)
+    if (tokens === undefined) this.hops.set(peer, [token])
+    else tokens.push(token)
+  }
+
   /** A node that has had the message does not get it again. */
   hasPassed(nodeId: string): boolean {
     return nodeId === this.#from || this.headers.routing_path.includes(nodeId)

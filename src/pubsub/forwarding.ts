@@ -88,7 +88,7 @@ export interface ForwardingRoutes {
 }
 
 export interface PubsubForwardingDeps {
-  readonly env: Pick<Env, 'clock' | 'log'>
+  readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly nodeId: string
   readonly catalog: TopicCatalog
   readonly links: ForwardingLinks
@@ -234,9 +234,14 @@ export class PubsubForwarding {
     this.#seen = new RecentSet(clock, { windowMs: SEEN_WINDOW_MS, keysMax: SEEN_MAX })
     const { connect } = routes
     if (connect !== undefined)
-      this.#waiting = new WaitingCopies(connect, (node, copies, isLinked) =>
-        this.#release(node, copies, isLinked),
-      )
+      this.#waiting = new WaitingCopies(env, {
+        connect,
+        detourFor: (_node, { headers, target }) => {
+          const hop = routes.nextHop(target, headers)
+          return hop !== undefined && this.#links.isConnected(hop) ? hop : undefined
+        },
+        release: (node, copies, peer) => this.#release(node, copies, peer),
+      })
   }
 
   /**
@@ -416,6 +421,9 @@ export class PubsubForwarding {
   #assign(target: TopicTarget, replyVia: string | undefined, copies: Copies): void {
     const { nodeId, token } = target
     if (copies.hasPassed(nodeId)) return
+    const detour = this.#waiting?.detourTo(nodeId)
+    if (detour !== undefined && this.#links.isConnected(detour) && !copies.hasPassed(detour))
+      return copies.addHop(detour, token)
     // Copies that wait for the link go first.
     const isWaitedFor = this.#waiting?.has(nodeId) === true
     if (!isWaitedFor && this.#links.isConnected(nodeId)) {
@@ -438,11 +446,7 @@ export class PubsubForwarding {
     } else if (copies.hasPassed(hop)) {
       // That node plans by its own catalog, and has done so already.
       this.#counts.copies_spared++
-    } else {
-      const tokens = copies.hops.get(hop)
-      if (tokens === undefined) copies.hops.set(hop, [token])
-      else tokens.push(token)
-    }
+    } else copies.addHop(hop, token)
   }
 
   #canWait({ clusterId, nodeId }: Pick<TopicTarget, 'nodeId' | 'clusterId'>): boolean {
@@ -504,10 +508,13 @@ export class PubsubForwarding {
     return { ...headers, metadata: withServed(headers.metadata, served, servedText(left)) }
   }
 
-  /** The attempt to make a link has ended. If it failed, the copies go by a neighbour. */
-  #release(node: string, copies: readonly WaitingCopy[], isLinked: boolean): void {
+  /** Sends copies that have waited for a link: over that link, or else through a neighbour. */
+  #release(node: string, copies: readonly WaitingCopy[], via: string | undefined): void {
+    const isLinked = via === node
     for (const { headers, message, served, target } of copies) {
-      const peer = isLinked ? node : this.#routes.nextHop(target, headers)
+      // The copies may have come different ways, and none goes back to a node that it has passed.
+      const mayGoVia = via !== undefined && !headers.routing_path.includes(via)
+      const peer = mayGoVia ? via : this.#routes.nextHop(target, headers)
       if (peer === undefined) {
         this.#counts.unreachable++
         continue
