@@ -24,6 +24,7 @@ import {
   timeAfter,
   timeAfterLast,
 } from './copies/copy.ts'
+import type { FormerAddresses } from './copies/former-addresses.ts'
 import type { JoinedText } from './copies/joined-text.ts'
 import { CacheValueTooLargeError } from './errors.ts'
 import { cacheKeyOf, keyText } from './keys.ts'
@@ -54,6 +55,8 @@ export interface Change<T> {
 export interface LevelsDeps {
   readonly env: Pick<Env, 'clock'>
   readonly nodeId: () => string
+  /** Absent where nothing outlives the node. */
+  readonly former?: FormerAddresses
   readonly copies: Copies
   /** Undefined: the node has not joined a fabric yet, or shares nothing. */
   readonly others: () => OtherCopies | undefined
@@ -292,7 +295,8 @@ export class CacheLevels {
     options: CacheOptions = ORDINARY,
   ): boolean =>
     writer === this.#deps.nodeId() ||
-    this.#clock.monotonic() - receivedMs <= options.max_staleness_seconds * 1000
+    this.#clock.monotonic() - receivedMs <= options.max_staleness_seconds * 1000 ||
+    this.#deps.former?.wrote(writer, receivedMs) === true
 
   async #far(
     key: CacheKey | string,

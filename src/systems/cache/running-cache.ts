@@ -1,6 +1,8 @@
 /** The cache of a node that has one. Other nodes do not load this file. */
+
 import type { Cancel } from '../../base/index.ts'
 import type { FabricHost, System, SystemHost } from '../contract/index.ts'
+import { FormerAddresses } from './copies/former-addresses.ts'
 import { Notifications } from './events/notifications.ts'
 import { eventfulLevels, eventfulRequests } from './events/operations.ts'
 import { CacheTopics } from './events/topics.ts'
@@ -24,7 +26,8 @@ export function createRunningCache(host: SystemHost): System<NodeCache, CacheSna
   const { env, settings } = host
   let joined: Joined | undefined
   let unsubscribe: Cancel = () => {}
-  const parts = createParts(host, () => joined)
+  const former = new FormerAddresses(env.clock)
+  const parts = createParts(host, () => joined, former)
   const { api, copies, fetching, functions, notifications, observed, roles, topics } = parts
 
   return {
@@ -52,10 +55,13 @@ export function createRunningCache(host: SystemHost): System<NodeCache, CacheSna
     status: observed.status,
     facts: observed.facts,
     restore: () => copies.start(),
-    start() {
+    async start() {
       joined?.replication.start()
       observed.start()
       unsubscribe = host.subscribe(topics.patterns, (message) => topics.receive(message))
+      const isStored = (settings.persistenceConfig?.mode ?? 'memory') !== 'memory'
+      const keys = isStored ? host.storage()?.keys : undefined
+      if (keys !== undefined) await former.arrive(keys, host.nodeId())
     },
     drain() {
       fetching.drain()
@@ -75,7 +81,7 @@ export function createRunningCache(host: SystemHost): System<NodeCache, CacheSna
 }
 
 /** @param joined undefined before the start */
-function createParts(host: SystemHost, joined: () => Joined | undefined) {
+function createParts(host: SystemHost, joined: () => Joined | undefined, former: FormerAddresses) {
   const { env, settings } = host
   const { clusterId } = settings
   const nodeId = () => joined()?.fabric.nodeId ?? host.nodeId()
@@ -86,6 +92,7 @@ function createParts(host: SystemHost, joined: () => Joined | undefined) {
   const levels = new CacheLevels({
     env,
     nodeId,
+    former,
     copies,
     others,
     ...(host.events && { measured: (...read) => observed.measured(...read) }),

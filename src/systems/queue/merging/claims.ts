@@ -20,12 +20,15 @@ interface OwnClaim {
 
 /** Keys of the storage: claims by name of their queue. */
 const CLAIMS = 'queue.claims'
+/** The key of the storage under which its own id is kept. */
+const STORAGE_ID = ['queue.storage', 'id'] as const
 
 export class Claims {
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
   /** Undefined: queues are in memory only. */
   readonly #storage: () => NodeStorage | undefined
   readonly #claims = new Map<string, OwnClaim>()
+  #storageId: string | undefined
 
   constructor(env: Pick<Env, 'clock' | 'log' | 'random'>, storage: () => NodeStorage | undefined) {
     this.#env = env
@@ -43,6 +46,17 @@ export class Claims {
       log.scope('queue.manager'),
     )
     for (const { key, value } of entries) this.#claims.set(key, value)
+    // A node whose disk is full still starts. It is then recognised by its claims alone.
+    this.#storageId = await this.#storageIdIn(keys).catch(() => undefined)
+  }
+
+  async #storageIdIn(keys: NodeStorage['keys']): Promise<string> {
+    const { clock, random } = this.#env
+    const stored = await keys.get(...STORAGE_ID, clock.wall() * 1000)
+    if (stored !== undefined) return JSON.parse(stored) as string
+    const id = random.ulid()
+    await keys.put(...STORAGE_ID, JSON.stringify(id), null)
+    return id
   }
 
   /** Undefined: the queue is apart, or made by an older release. */
@@ -98,6 +112,7 @@ export class Claims {
       ...(claim && { claim: claim.id }),
       ...(claim?.to !== undefined && { moves_to: claim.to }),
       ...(this.#storage() && { stored: 'yes' as const }),
+      ...(this.#storageId !== undefined && { storage_id: this.#storageId }),
     }
   }
 

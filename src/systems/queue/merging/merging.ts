@@ -97,23 +97,30 @@ export class QueueMerging {
     const { claims, fabric, queues } = this.#deps
     const running = this.#moves.get(name)
     const queue = queues.get(name)
+    running?.followTarget(this.#reached(name))
     if (running !== undefined || queue === undefined || claims.idOf(name) === undefined)
       return running
     const away = claims.of(name)?.isForced
       ? []
       : this.#absent.of(name).flatMap(({ entry }) => (isStored(entry) ? entry : []))
-    const owner = ownerAmong(
-      [...this.#reached(name), ...away].filter(
-        (entry) => targetOf(entry) === undefined && !this.#absent.isDeleted(entry),
-      ),
-    )
     const own = {
       metadata: { ...claims.announced(name) },
       node_id: fabric.nodeId,
       cluster_id: this.#clusterId,
     }
+    // An entry with this queue's own claim is from an earlier address of this node.
+    const owner = ownerAmong(
+      [...this.#reached(name), ...away].filter(
+        (entry) =>
+          targetOf(entry) === undefined &&
+          !this.#absent.isDeleted(entry) &&
+          claimOf(entry) !== claimOf(own),
+      ),
+    )
     if (owner === undefined || compareClaims(own, owner) < 0) return undefined
-    return this.#start(queue, owner.node_id, isStored(owner), false)
+    const move = this.#start(queue, owner.node_id, isStored(owner), false)
+    move.followTarget([owner])
+    return move
   }
 
   /**

@@ -28,6 +28,8 @@ export interface OwnershipMetadata {
   readonly claim?: string
   /** Present: it survives a restart of its node. */
   readonly stored?: 'yes'
+  /** Identifies the storage of its node, which stays the same when the node's address changes. */
+  readonly storage_id?: string
   /** The node to whose queue its messages are being moved. */
   readonly moves_to?: string
 }
@@ -47,6 +49,16 @@ export function isOfUnknownOrigin({ metadata }: Pick<QueueEntry, 'metadata'>): b
 
 export function isStored({ metadata }: Pick<QueueEntry, 'metadata'>): boolean {
   return metadata.stored === 'yes'
+}
+
+/**
+ * Whether two entries of one name describe the same queue, whatever addresses they name. Older
+ * releases announce no `storage_id`, so the claim counts too.
+ */
+export function isSameQueue(a: Pick<QueueEntry, 'metadata'>, b: typeof a): boolean {
+  const { storage_id: storage } = a.metadata
+  if (storage !== undefined && storage === b.metadata.storage_id) return true
+  return claimOf(a) !== undefined && claimOf(a) === claimOf(b)
 }
 
 /** The node that gets the messages of a queue; undefined: they stay where they are. */

@@ -6,7 +6,7 @@
  * acknowledgements, and for what they give back.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
-import type { RawJson } from '../../../wire/index.ts'
+import type { QueueEntry, RawJson } from '../../../wire/index.ts'
 import type { FabricHost } from '../../contract/index.ts'
 import type { LeavingMessage, MessageTransfer } from '../core/message-transfer.ts'
 import type { Queue } from '../core/queue.ts'
@@ -17,7 +17,7 @@ import type { HeldQueue } from '../observability/division-doctor.ts'
 import type { QueueSources } from '../storage/queue-definitions.ts'
 import type { Claims } from './claims.ts'
 import type { AskNode } from './node-questions.ts'
-import { AWAY_MS_MAX } from './ownership.ts'
+import { AWAY_MS_MAX, claimOf } from './ownership.ts'
 
 /** What one node asks of the other. Payloads of messages travel beside it, as they came. */
 export type MoveRequest = {
@@ -72,7 +72,8 @@ const RETRY_MS = 1_000
 const LOOK_MS = 100
 
 export class QueueTransfer {
-  readonly target: string
+  /** The node that gets the messages. It changes if that node returns at another address. */
+  target: string
   /** Resolves when all is there, or the queue stays. */
   readonly done: Promise<void>
   readonly #deps: QueueTransferDeps
@@ -89,6 +90,8 @@ export class QueueTransfer {
   #isForced = false
   /** Since when the other node does not answer, monotonic ms. */
   #silentSinceMs: number | undefined
+  /** The claim of the queue that gets the messages, once this run has seen it. */
+  #targetClaim: string | undefined
 
   /**
    * @param isLasting the other queue is in storage: for a while nothing is delivered here if its
@@ -126,6 +129,23 @@ export class QueueTransfer {
       waiting: this.#queue.statistics().current_queue_size,
       seconds: (this.#deps.env.clock.monotonic() - this.#silentSinceMs) / 1000,
     }
+  }
+
+  /**
+   * Recognises the other queue by its claim when its node has returned at another address. Its
+   * storage knows which messages it has taken, so the transfer can go on there.
+   */
+  followTarget(entries: readonly QueueEntry[]): void {
+    const { announce, claims } = this.#deps
+    const same = entries.find(({ node_id }) => node_id === this.target)
+    if (same !== undefined) this.#targetClaim = claimOf(same)
+    if (same !== undefined || this.#targetClaim === undefined) return
+    const moved = entries.find((entry) => claimOf(entry) === this.#targetClaim)
+    if (moved === undefined || this.#isDeleted) return
+    this.target = moved.node_id
+    // If this cannot be stored, a restart waits for the old address and then decides anew.
+    claims.setTarget(this.#queue.name, this.target).catch(() => {})
+    announce(this.#queue)
   }
 
   /** The queue is to serve its consumers, although the other node is away. */

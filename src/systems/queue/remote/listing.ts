@@ -1,7 +1,7 @@
 /** Queues as a list shows them: one that several nodes serve is one. */
 import { commands } from '../../../telemetry/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
-import { targetOf } from '../merging/ownership.ts'
+import { isSameQueue, targetOf } from '../merging/ownership.ts'
 import { announcedFault, isFaulty } from './announced-faults.ts'
 
 /**
@@ -13,7 +13,17 @@ export function listedQueues(
   problemOf: (nodeId: string) => string | undefined,
 ) {
   const places = new Set(entries.map(placeOf))
+  /** The catalog still has the entry of a node that has returned at another address. */
+  const hasMoved = (entry: QueueEntry): boolean =>
+    problemOf(entry.node_id) !== undefined &&
+    entries.some(
+      (other) =>
+        other.queue_name === entry.queue_name &&
+        isSameQueue(entry, other) &&
+        problemOf(other.node_id) === undefined,
+    )
   const lasting = entries.filter((entry) => {
+    if (hasMoved(entry)) return false
     const target = targetOf(entry)
     return target === undefined || !places.has(placeOf({ ...entry, node_id: target }))
   })

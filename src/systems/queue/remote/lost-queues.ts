@@ -4,6 +4,7 @@
  */
 import type { Cancel } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
+import type { QueueEntry } from '../../../wire/index.ts'
 
 interface AnnouncedQueue {
   readonly queue_name: string
@@ -19,6 +20,8 @@ export interface LostQueue extends AnnouncedQueue {
 /** There can be hundreds of thousands of queues in a fabric: only their names are kept. */
 interface NodeQueueNames extends Omit<AnnouncedQueue, 'queue_name'> {
   readonly names: Set<string>
+  /** The `storage_id` that its queues announce, if they do. */
+  readonly storage: unknown
 }
 
 export type LostQueuesCatalog = Pick<Catalog, 'list' | 'node' | 'observe' | 'queues'>
@@ -35,7 +38,7 @@ export class LostQueues {
    * that only with its next pruning.
    */
   readonly #announced = new Map<string, NodeQueueNames>()
-  readonly #lost = new Map<string, LostQueue>()
+  readonly #lost = new Map<string, { readonly queue: LostQueue; readonly storage: unknown }>()
   readonly stop: Cancel
 
   constructor(catalog: LostQueuesCatalog) {
@@ -45,8 +48,8 @@ export class LostQueues {
       const { node_removals: nodes, queue_removals: removed, queues: added } = delta
       const gone = removed.length === 0 ? undefined : new Set(nodes.map(({ node_id }) => node_id))
       for (const queue of removed) {
-        this.#forget(queue)
         if (source.kind === 'expiry' || gone?.has(queue.node_id)) this.#add(queue, now)
+        this.#forget(queue)
       }
       for (const queue of added) this.#note(queue)
     })
@@ -57,34 +60,49 @@ export class LostQueues {
    * @param now Unix seconds
    */
   list(now: number): LostQueue[] {
-    for (const [key, { at, node_id }] of this.#lost)
-      if (now - at > KEPT_SECONDS || this.#catalog.node(node_id) !== undefined)
-        this.#lost.delete(key)
-    return [...this.#lost.values(), ...this.#expired(now)]
+    for (const [key, { queue, storage }] of this.#lost) {
+      const isBack =
+        this.#catalog.node(queue.node_id) !== undefined || this.#isListed(queue, storage)
+      if (isBack || now - queue.at > KEPT_SECONDS) this.#lost.delete(key)
+    }
+    return [...this.#lost.values().map(({ queue }) => queue), ...this.#expired(now)]
   }
 
   /** Of nodes whose announcements have expired since the last pruning. */
   #expired(now: number): LostQueue[] {
     const expired: LostQueue[] = []
-    for (const { cluster_id, names, node_id } of this.#announced.values()) {
+    for (const { cluster_id, names, node_id, storage } of this.#announced.values()) {
       if (this.#catalog.node(node_id) !== undefined) continue
       for (const queue_name of names) {
         const queue = { cluster_id, node_id, queue_name }
-        if (!this.#isListed(queue)) expired.push({ ...queue, at: now })
+        if (!this.#isListed(queue, storage)) expired.push({ ...queue, at: now })
       }
     }
     return expired
   }
 
-  #isListed({ cluster_id, node_id, queue_name }: AnnouncedQueue): boolean {
-    return this.#catalog.queues(queue_name, cluster_id).some((entry) => entry.node_id === node_id)
+  /** Whether the catalog lists the queue at its node, or with its storage at another address. */
+  #isListed({ cluster_id, node_id, queue_name }: AnnouncedQueue, storage: unknown): boolean {
+    return this.#catalog
+      .queues(queue_name, cluster_id)
+      .some(
+        (entry) =>
+          entry.node_id === node_id ||
+          (storage !== undefined && entry.metadata.storage_id === storage),
+      )
   }
 
-  #note({ cluster_id, node_id, queue_name }: AnnouncedQueue): void {
+  #note({ cluster_id, metadata, node_id, queue_name }: QueueEntry): void {
     const place = placeOf({ cluster_id, node_id })
     const known = this.#announced.get(place)
     if (known !== undefined) known.names.add(queue_name)
-    else this.#announced.set(place, { cluster_id, node_id, names: new Set([queue_name]) })
+    else
+      this.#announced.set(place, {
+        cluster_id,
+        node_id,
+        names: new Set([queue_name]),
+        storage: metadata.storage_id,
+      })
   }
 
   #forget(queue: AnnouncedQueue): void {
@@ -98,7 +116,7 @@ export class LostQueues {
     const queue = { cluster_id, node_id, queue_name, at }
     const key = keyOf(queue)
     this.#lost.delete(key)
-    this.#lost.set(key, queue)
+    this.#lost.set(key, { queue, storage: this.#announced.get(placeOf(queue))?.storage })
     if (this.#lost.size > QUEUES_MAX) this.#lost.delete(this.#lost.keys().next().value as string)
   }
 }

@@ -12,7 +12,7 @@ import type { Catalog, CatalogChange } from '../../../fabric/index.ts'
 import { intactEntries, type NodeStorage } from '../../../storage/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
 import type { FabricHost } from '../../contract/index.ts'
-import { claimOf, isStored, targetOf } from '../merging/ownership.ts'
+import { claimOf, isSameQueue, isStored, targetOf } from '../merging/ownership.ts'
 
 export interface UnavailableQueuesDeps {
   readonly env: Env
@@ -91,7 +91,7 @@ export class UnavailableQueues {
       .flatMap((entry): UnavailableQueue[] => {
         const problem =
           entry.node_id === fabric.nodeId ? undefined : fabric.nodeProblem(entry.node_id)
-        return problem === undefined || this.isDeleted(entry)
+        return problem === undefined || this.isDeleted(entry) || this.#hasMoved(entry)
           ? []
           : [{ entry, problem: problem.text }]
       })
@@ -180,6 +180,11 @@ export class UnavailableQueues {
     const nowMs = this.#nowMs()
     const live = new Set(fabric.catalog.queues(queue, clusterId).map(({ node_id }) => node_id))
     for (const [node, { entry, goneMs }] of [...(this.#queues.get(queue) ?? [])]) {
+      if (live.has(node) && fabric.nodeProblem(node) === undefined) continue
+      if (this.#hasMoved(entry)) {
+        this.#forget(queue, node)
+        continue
+      }
       if (live.has(node)) continue
       const isBack =
         fabric.catalog.node(node) !== undefined && fabric.nodeProblem(node) === undefined
@@ -187,6 +192,16 @@ export class UnavailableQueues {
       if (isBack || isLost) this.#forget(queue, node)
       else if (goneMs === undefined) this.#queues.get(queue)?.set(node, { entry, goneMs: nowMs })
     }
+  }
+
+  /** Whether the storage with this queue is back at another address. */
+  #hasMoved(entry: QueueEntry): boolean {
+    const { clusterId, fabric } = this.#deps
+    return fabric.catalog.queues(entry.queue_name, clusterId).some((other) => {
+      const { node_id: node } = other
+      const isReached = node === fabric.nodeId || fabric.nodeProblem(node) === undefined
+      return node !== entry.node_id && isReached && isSameQueue(entry, other)
+    })
   }
 
   #gone(queue: string): UnavailableQueue[] {
@@ -221,6 +236,8 @@ export class UnavailableQueues {
       const isElsewhere = entry.cluster_id === clusterId && entry.node_id !== fabric.nodeId
       if (isElsewhere && entry.metadata.shared_id === undefined)
         this.#remember({ entry, goneMs: undefined })
+      const known = this.#queues.get(entry.queue_name)?.size ?? 0
+      if (known > Number(isElsewhere)) this.#refresh(entry.queue_name)
     }
   }
 
