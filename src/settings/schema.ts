@@ -213,7 +213,7 @@ const transport = {
   sendBufferBytesMax: setting(
     bytes(),
     32 * MIB,
-    'Largest amount of unsent data of one connection; beyond it the connection is closed as too slow.',
+    'Largest amount of unsent notifications of one connection; beyond it the connection is closed as too slow. Answers and frames between nodes may take four times as much, and then only the large ones fail.',
   ),
 } satisfies Fields
 

@@ -20,6 +20,7 @@ export {
   InvalidUrlError,
   MessageTooLargeError,
   ProtocolViolationError,
+  SendBufferFullError,
   SlowConsumerError,
   TransportConnectionError,
   TransportError,

@@ -62,6 +62,16 @@ export class MessageTooLargeError extends TransportError {
   }
 }
 
+/** A large message found the send buffer full. Nothing was sent, and the connection stays open. */
+export class SendBufferFullError extends TransportError {
+  constructor(bytes: number, waiting: number, bytesMax: number) {
+    super(
+      `No room for a message of ${bytes} bytes: ${waiting} bytes wait to be sent, limit ${bytesMax}; send fewer large messages at a time`,
+      { code: 'SEND_BUFFER_FULL' },
+    )
+  }
+}
+
 /** An inbound stream over the size limit; the connection is closed with 1009. */
 export class StreamTooLargeError extends TransportError {
   constructor(bytes: number, bytesMax: number) {

@@ -34,6 +34,7 @@ export {
   InvalidUrlError,
   MessageTooLargeError,
   ProtocolViolationError,
+  SendBufferFullError,
   SlowConsumerError,
   StreamAbortedError,
   StreamTooLargeError,

@@ -25,6 +25,7 @@ import {
   ProtocolViolationError,
   SlowConsumerError,
 } from './errors.ts'
+import { SendBudget } from './send-budget.ts'
 import type {
   CloseInfo,
   Connection,
@@ -88,6 +89,8 @@ export abstract class SocketConnection implements Connection {
    */
   #stalledBytes = 0
   #stalledSinceMs = 0
+  /** Set while the send buffer is filling up. */
+  #budget: SendBudget | undefined
   /** Why this side closes the connection, set before the socket is closed. */
   #closeCause: CloseInfo | undefined
   #closeInfo: CloseInfo | undefined
@@ -136,12 +139,14 @@ export abstract class SocketConnection implements Connection {
     if (this.#handlers === undefined && this.#state === 'open') this.#pause()
   }
 
-  send(text: string): boolean {
+  send(text: string, mayWait = false): boolean {
     if (!this.isOpen) return false
     const { limits } = this
     if (text.length * 3 > limits.messageBytesMax) assertFits(text, limits.messageBytesMax)
     const waiting = this.writer.bufferedBytes
-    if (waiting > limits.sendBufferBytesMax / 2 && !this.#hasRoom(waiting)) return false
+    const isFilling = waiting + text.length * 3 > limits.sendBufferBytesMax / 2
+    if (!isFilling) this.#budget = undefined
+    else if (!this.#hasRoom(text, waiting, mayWait)) return false
     const { counters } = this.context
     counters.messagesSent++
     counters.bytesSent += this.writer.send(text)
@@ -317,9 +322,10 @@ export abstract class SocketConnection implements Connection {
     return this.#paused
   }
 
-  #hasRoom(waiting: number): boolean {
+  #hasRoom(text: string, waiting: number, mayWait: boolean): boolean {
     const { sendBufferBytesMax } = this.limits
-    if (waiting > sendBufferBytesMax) {
+    this.#budget ??= new SendBudget(sendBufferBytesMax)
+    if (!this.#budget.admits(Buffer.byteLength(text), waiting, mayWait)) {
       this.context.counters.slowConsumers++
       this.discard(
         CLOSE_TRY_AGAIN_LATER,
@@ -327,6 +333,7 @@ export abstract class SocketConnection implements Connection {
       )
       return false
     }
+    if (waiting <= sendBufferBytesMax / 2) return true
     // Only if the socket will emit a drain event, which ends the pause.
     const isWaiting = this.#paused && !this.#isYielding
     if (this.kind === 'client' && !this.dialed && !isWaiting && this.socket.writableNeedDrain) {

@@ -87,10 +87,12 @@ export interface Connection {
   attach(handlers: ConnectionHandlers): void
   /**
    * Queues one message. False (and nothing queued) when the connection is not open.
-   * @throws MessageTooLargeError when the text exceeds the connection's outbound limit; the
-   *   connection is unharmed.
+   * @param mayWait true for requests, answers and frames between nodes, which may wait beyond the
+   *   limit of the send buffer (see send-budget.ts)
+   * @throws MessageTooLargeError when the text exceeds the connection's outbound limit, and
+   *   SendBufferFullError; the connection is unharmed.
    */
-  send(text: string): boolean
+  send(text: string, mayWait?: boolean): boolean
   /**
    * Writes what was sent now, before the turn ends, so that the other side can start on it. Absent
    * where nothing waits for the turn.

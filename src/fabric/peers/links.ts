@@ -14,6 +14,7 @@ import {
   logChanges,
   MessageTooLargeError,
   type OutboundObject,
+  SendBufferFullError,
 } from '../../transport/index.ts'
 import { compareCodePoints, errorLine } from '../../wire/index.ts'
 import {
@@ -197,7 +198,7 @@ const SHORTER_GAIN = 1 / 2
  */
 export function transmit(connection: Connection, frame: OutboundObject): boolean {
   return connection.sendObject === undefined
-    ? connection.send(frame.text)
+    ? connection.send(frame.text, true)
     : connection.sendObject(frame)
 }
 
@@ -274,7 +275,7 @@ export class LinkTable implements PeerSender {
       }
     } catch (error) {
       // The frame is at fault, not the link.
-      if (error instanceof MessageTooLargeError) {
+      if (error instanceof MessageTooLargeError || error instanceof SendBufferFullError) {
         this.#noteTooLarge(nodeId, errorLine(error))
         return false
       }

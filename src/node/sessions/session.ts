@@ -305,7 +305,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     if (log.debugOn) log.debug(`request answered u=${u} to=${this.label} characters=${text.length}`)
     this.#deps.topics.batches.flush()
     try {
-      this.connection.send(text)
+      this.connection.send(text, true)
     } catch (error) {
       this.#deps.records.counters.oversizedAnswers++
       const advice =

@@ -25,6 +25,9 @@ import {
 import { type ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.ts'
 import { roomId } from './remote-partial-results.ts'
 
+/** A link whose send buffer is full may refuse a longer answer, and still carry its failure. */
+const LARGE_ANSWER_CHARACTERS = 40_000
+
 export class Replies {
   readonly #env: Env
   readonly #log: LogScope
@@ -72,7 +75,18 @@ export class Replies {
       const error = `the answer has about ${text.length} bytes, more than the link to ${predecessor} carries (${bytesMax}); ask for less`
       given = failure(errorValue({ error, command, error_type: 'MessageTooLargeError' }))
     }
-    this.#sendMessage(this.#answerTo(headers, request, given, hops), replyTo, predecessor)
+    let answer = this.#answerTo(headers, request, given, hops)
+    const { links } = this.#parts
+    const isLarge = fits && text.length > LARGE_ANSWER_CHARACTERS
+    if (isLarge && predecessor !== undefined && links.isConnected(predecessor)) {
+      if (links.send(predecessor, fabricFrame(answer))) return
+      if (links.isConnected(predecessor)) {
+        const error = `the link to ${predecessor} has no room for an answer of about ${text.length} bytes; make fewer such calls at a time`
+        given = failure(errorValue({ error, command, error_type: 'SendBufferFullError' }))
+        answer = this.#answerTo(headers, request, given, hops)
+      }
+    }
+    this.#sendMessage(answer, replyTo, predecessor)
   }
 
   /**

@@ -25,6 +25,7 @@ import {
   TransportError,
   TransportTimeoutError,
 } from '../errors.ts'
+import { SendBudget } from '../send-budget.ts'
 import type {
   CloseInfo,
   Connection,
@@ -111,6 +112,7 @@ class NativeWebSocketConnection implements Connection {
   readonly #limits: Limits
   readonly #encoder = new TextEncoder()
   readonly #decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+  #budget: SendBudget | undefined
   #handlers: ConnectionHandlers | undefined
   #isOpen = true
   #verdict: CloseInfo | undefined
@@ -147,14 +149,15 @@ class NativeWebSocketConnection implements Connection {
     }
   }
 
-  send(text: string): boolean {
+  send(text: string, mayWait = false): boolean {
     if (!this.#isOpen) return false
     const { messageBytesMax, sendBufferBytesMax } = this.#limits
     const bytes = this.#encoder.encode(text)
     if (bytes.length > messageBytesMax)
       throw new MessageTooLargeError(bytes.length, messageBytesMax)
     const waiting = this.#socket.bufferedAmount
-    if (waiting > sendBufferBytesMax) {
+    this.#budget ??= new SendBudget(sendBufferBytesMax)
+    if (!this.#budget.admits(bytes.length, waiting, mayWait)) {
       this.#drop(
         CLOSE_TRY_AGAIN_LATER,
         new SlowConsumerError(waiting, `limit ${sendBufferBytesMax}`),
