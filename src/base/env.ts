@@ -85,4 +85,16 @@ export interface Env {
   readonly timers: Timers
   readonly random: Random
   readonly log: LogScope
+  /** Absent where uncaught errors cannot be traced to their origin, as in browsers. */
+  readonly uncaught?: UncaughtErrors | undefined
+}
+
+/**
+ * Traces errors that no code catches, such as one thrown in a timer, to the work that caused them.
+ */
+export interface UncaughtErrors {
+  /** Whether the process would go on after such an error. If not, there is no need to trace it. */
+  areSurvived(): boolean
+  /** Runs `work`, and calls `onError` for each uncaught error of the callbacks that it starts. */
+  trace<T>(work: () => T, onError: (error: unknown) => void): T
 }

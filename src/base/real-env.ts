@@ -8,7 +8,7 @@
  */
 
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
-import type { Cancel, Clock, Env, LogScope, Random, Timers } from './env.ts'
+import type { Cancel, Clock, Env, LogScope, Random, Timers, UncaughtErrors } from './env.ts'
 import { createRandom } from './random.ts'
 
 export interface RealEnvOptions {
@@ -29,7 +29,44 @@ export interface RealEnvOptions {
  */
 export function createRealEnv(options: RealEnvOptions): Env {
   const random = createSystemRandom()
-  return { clock: realClock, timers: createTimers(options, random), random, log: options.log }
+  const timers = createTimers(options, random)
+  return { clock: realClock, timers, random, log: options.log, uncaught: UNCAUGHT }
+}
+
+type ErrorListener = (error: unknown) => void
+
+interface AsyncContext {
+  run<T>(store: ErrorListener, work: () => T): T
+  getStore(): ErrorListener | undefined
+}
+
+/** The parts of the Node.js `process` that are needed. Browsers have none of them. */
+interface NodeProcess {
+  getBuiltinModule?(name: 'async_hooks'): { AsyncLocalStorage: new () => AsyncContext }
+  listenerCount(event: 'uncaughtException'): number
+  on(event: 'uncaughtExceptionMonitor', listener: ErrorListener): void
+}
+
+const UNCAUGHT = uncaughtErrorsOf((globalThis as { process?: unknown }).process as NodeProcess)
+
+/**
+ * The async context is created on first use, because it slows every promise on Node.js 22. The
+ * monitor event only observes errors, and does not keep the process from ending.
+ */
+function uncaughtErrorsOf(process: NodeProcess | undefined): UncaughtErrors | undefined {
+  const load = process?.getBuiltinModule
+  if (process === undefined || load === undefined) return undefined
+  let context: AsyncContext | undefined
+  return {
+    areSurvived: () => process.listenerCount('uncaughtException') > 0,
+    trace(work, onError) {
+      if (context === undefined) {
+        context = new (load('async_hooks').AsyncLocalStorage)()
+        process.on('uncaughtExceptionMonitor', (error) => context?.getStore()?.(error))
+      }
+      return context.run(onError, work)
+    },
+  }
 }
 
 /**

@@ -173,10 +173,10 @@ export class NodeClient extends ClientBase {
       ...shared,
       url: this.#options.url,
       log: this.#log,
-      ask: (...request) => this.#ask(...request),
+      ask: (...request) => this.#askInOrder(...request),
     })
     const calls: CallLink = {
-      ask: (u, text, kind, timeoutMs, signal) => this.#ask(u, text, kind, timeoutMs, signal),
+      ask: (u, text, kind, timeoutMs, signal) => this.#askInOrder(u, text, kind, timeoutMs, signal),
       isDisconnected: () => this.#state === 'disconnected',
     }
     this.#calls = new NodeCalls(env, calls, this.#followed, options, this.#timeoutMs)
@@ -387,6 +387,8 @@ export class NodeClient extends ClientBase {
   }
 
   async close(): Promise<void> {
+    const handingOver = this.#state === 'connected' ? this.handOver() : undefined
+    if (handingOver !== undefined) await handingOver
     if (this.#state !== 'closed') this.#end(new ClientClosedError('the client was closed'))
   }
 
@@ -407,6 +409,12 @@ export class NodeClient extends ClientBase {
       else pending.reject(error === cause ? error : withRepetition(error, pending))
     }
     this.#deadlines.close()
+  }
+
+  /** As {@link #ask}, for a request of the program. It follows the messages sent before it. */
+  #askInOrder<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal) {
+    this.flushSends()
+    return this.#ask<T>(u, text, kind, timeoutMs, signal)
   }
 
   /**
@@ -469,7 +477,7 @@ export class NodeClient extends ClientBase {
     const machine = this.#machine
     if (connection === undefined || (machine?.isHolding && pending.kind !== 'upkeep')) return
     try {
-      pending.sent = connection.send(machine?.numbered(pending) ?? pending.text)
+      pending.sent = connection.send(machine?.numbered(pending) ?? pending.text, true)
     } catch (error) {
       this.#unregister(pending)
       pending.reject(error)
@@ -559,7 +567,7 @@ export class NodeClient extends ClientBase {
     } catch (error) {
       return Promise.reject(error)
     }
-    return this.#ask(u, text, kind, timeoutMs ?? this.#timeoutMs, signal)
+    return this.#askInOrder(u, text, kind, timeoutMs ?? this.#timeoutMs, signal)
   }
 
   request(
@@ -582,6 +590,7 @@ export class NodeClient extends ClientBase {
     headers?: MessageHeaders,
     identity?: MessageIdentity,
   ): Promise<void> {
+    this.flushSends()
     return this.#publisher.publish(topic, payload, headers, identity)
   }
 
@@ -614,7 +623,7 @@ export class NodeClient extends ClientBase {
   /** Sends a frame outside the table of requests. False: there is no open connection. */
   #sendQuietly(text: string): boolean {
     this.#publisher.flush()
-    if (!this.#connection?.send(text)) return false
+    if (!this.#connection?.send(text, true)) return false
     this.#lastSentMs = this.#env.clock.monotonic()
     return true
   }

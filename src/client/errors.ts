@@ -99,6 +99,15 @@ export class CallCancelledError extends MpregError {
   readonly code = 'call_cancelled'
 }
 
+/**
+ * The reason of a message's signal when the queue has taken the message back: its visibility
+ * timeout passed, an operator returned it, or the client was closed.
+ */
+export class DeliveryEndedError extends MpregError {
+  override readonly name = 'DeliveryEndedError'
+  readonly code = 'delivery_ended'
+}
+
 /** The node can not make a call wait. Nothing has run. */
 export class WaitUnsupportedError extends MpregError {
   override readonly name = 'WaitUnsupportedError'

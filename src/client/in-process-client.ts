@@ -9,7 +9,12 @@ import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type { CallOptions } from './api.ts'
 import { encodeCall } from './call-frame.ts'
 import { createClientCoordination } from './coordination.ts'
-import { ClientClosedError, RequestTimeoutError, TooManyPendingError } from './errors.ts'
+import {
+  ClientClosedError,
+  NotConnectedError,
+  RequestTimeoutError,
+  TooManyPendingError,
+} from './errors.ts'
 import type { Consumer } from './queue/consumer.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 
@@ -30,6 +35,7 @@ interface OpenCall {
 }
 
 const RECEIVE = 'queue_receive'
+const CANCEL_RECEIVE = 'queue_cancel_receive'
 const OPEN_CALLS_MAX = 10_000
 /**
  * The node answers many calls without I/O, so a busy consumer would never return to the event loop.
@@ -109,7 +115,10 @@ export class InProcessClient extends QueueClient {
   async callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
     const { signal, timeoutMs } = options
     if (this.#state === 'closed') throw stopped()
+    if (fun === CANCEL_RECEIVE && !this.#hasStarted)
+      throw new NotConnectedError('the node has not started, so no consumer waits at it')
     signal?.throwIfAborted()
+    this.flushSends()
     if (this.#open.size >= OPEN_CALLS_MAX)
       throw new TooManyPendingError(
         `${OPEN_CALLS_MAX} requests wait for answers already; await some of them first`,

@@ -32,6 +32,7 @@ export {
   InvalidUrlError,
   MessageTooLargeError,
   ProtocolViolationError,
+  SendBufferFullError,
   SlowConsumerError,
   TransportConnectionError,
   TransportError,

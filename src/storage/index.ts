@@ -30,6 +30,7 @@ export type {
   SharedKeyLimits,
   SharedLetter,
   SharedMessage,
+  SharedOutcome,
   SharedQueueState,
   SharedSchedule,
   SharedService,

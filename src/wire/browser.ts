@@ -3,6 +3,7 @@
  * browser.
  */
 
+export { fitsInList } from './codec/carried-text.ts'
 export {
   EncodingError,
   encodeJson,
@@ -19,6 +20,7 @@ export {
   MpregError,
   RPC_CODES,
   RpcError,
+  type RpcErrorObject,
 } from './errors.ts'
 export {
   BATCH_CHARACTERS_MAX,

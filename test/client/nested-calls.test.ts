@@ -82,7 +82,7 @@ describe.each(['missing', ...Object.keys(INNER)])('a function whose call of %s f
       () => cluster.callRaw({}, 'order', inner),
       () => cluster.callWith({ idempotent: true }, 'order', inner),
       () => cluster.request([{ name: 'one', fun: 'order', args: [inner] }]),
-      () => Array.fromAsync(cluster.stream('order', inner)),
+      () => cluster.stream('order', inner)[Symbol.asyncIterator]().next(),
       () => hop.call('order', inner),
     ]
     for (const call of calls) {

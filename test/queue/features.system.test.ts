@@ -7,6 +7,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../storage/postgres-server.ts'
+import { deliveryPromises } from './deliveries.ts'
 import { queueFeatures } from './features.ts'
 import { jobPromises } from './jobs.ts'
 import { keyFeatures } from './key-features.ts'
@@ -30,6 +31,7 @@ describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
   queueFeatures(() => nodes)
   keyFeatures(() => nodes)
   describe('jobs', () => jobPromises(() => nodes))
+  describe('deliveries', () => deliveryPromises(() => nodes))
   transactionFeatures(
     () => nodes,
     () => server.url,

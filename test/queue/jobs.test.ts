@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, connectCluster, type Node, type SettingsInput } from '../../src/index.ts'
+import { deliveryPromises } from './deliveries.ts'
 import { start, startPair, stopAll } from './job-nodes.ts'
 import { jobPromises } from './jobs.ts'
 
@@ -17,6 +18,7 @@ describe('jobs in memory', () => {
   })
   afterAll(() => stopAll(nodes))
   jobPromises(() => nodes)
+  describe('deliveries', () => deliveryPromises(() => nodes))
 
   it('are open to the tokens that list their functions', async () => {
     const node = await start('Cy', {
@@ -56,6 +58,7 @@ describe('jobs in SQLite', () => {
     rmSync(folder, { recursive: true })
   })
   jobPromises(() => nodes)
+  describe('deliveries', () => deliveryPromises(() => nodes))
 
   it('outlive a restart of their node, with their outcomes and those who wait', async () => {
     const [ada, bob] = nodes

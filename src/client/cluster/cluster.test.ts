@@ -13,7 +13,6 @@ import {
   CommandNotFoundError,
   NotConnectedError,
   OperationRefusedError,
-  OverloadedError,
   ResultUnknownError,
 } from '../errors.ts'
 import type { Message } from '../topics/subscription.ts'

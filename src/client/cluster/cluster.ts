@@ -65,6 +65,8 @@ const INGRESS_LIMIT = 2
  * either.
  */
 const NOT_FOUND_ANSWERS_MAX = 3
+/** Functions that hand over a message. `close()` lets their calls finish. */
+const SENDING: ReadonlySet<string> = new Set(['queue_send', 'queue_send_many', 'queue_job_submit'])
 
 /** A request that can be sent to one endpoint after another. */
 interface ClusterRequest {
@@ -123,6 +125,10 @@ class ClusterNodesClient extends ClientBase {
   readonly #redirect: SummaryRedirect | undefined
   #stopRefreshing: (() => void) | undefined
   #refreshing: Promise<void> | undefined
+  /** Publications and queue messages without an answer. They may still wait for a connection. */
+  readonly #messages = new Set<Promise<unknown>>()
+  /** The endpoint that got the latest queue message. */
+  #messagesUrl: string | undefined
   #isClosed = false
   #failovers = 0
   #repeated = 0
@@ -167,6 +173,7 @@ class ClusterNodesClient extends ClientBase {
       },
       onFailed: (url, error, lost) => {
         this.#endpoints.failed(url, error)
+        if (url === this.#messagesUrl) this.#messagesUrl = undefined
         if (this.#log.debugOn)
           this.#log.debug(`node set aside for a while url=${url}: ${describeThrown(error).message}`)
         if (lost !== undefined) this.#topics.lost(lost)
@@ -225,6 +232,7 @@ class ClusterNodesClient extends ClientBase {
     request: ClusterRequest,
     send: (client: NodeClient, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
+    this.flushSends()
     const { clock } = this.#env
     const deadlineMs = clock.monotonic() + request.timeoutMs
     const attempts: Attempts = {
@@ -251,7 +259,7 @@ class ClusterNodesClient extends ClientBase {
         this.#endpoints.answered(url, clock.monotonic() - startedMs)
         return result
       } catch (thrown) {
-        const error = request.funs ? withoutNestedRefusal(thrown, request.funs) : thrown
+        const error = withoutNestedRefusal(thrown, request.funs)
         const repeated = await this.#repeatAtMachine<T>(error, url, deadlineMs, request.signal)
         if (repeated !== undefined) return repeated.result
         attempts.last = error
@@ -437,7 +445,22 @@ class ClusterNodesClient extends ClientBase {
   }
 
   callWith(options: ClusterCallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    return this.#call(options, fun, (client, given) => client.callWith(given, fun, ...args))
+    const send = (client: NodeClient, given: CallOptions) => client.callWith(given, fun, ...args)
+    if (!SENDING.has(fun)) return this.#call(options, fun, send)
+    return this.#tracked(this.#call({ ingress: this.#ingressForMessages(), ...options }, fun, send))
+  }
+
+  /** Queue messages go through one endpoint while any is unanswered, which keeps their order. */
+  #ingressForMessages(): readonly string[] {
+    const last = this.#messagesUrl
+    if (last === undefined || this.#messages.size === 0 || this.#endpoints.isLeft(last))
+      this.#messagesUrl = this.#endpoints.candidates()[0]?.url
+    return this.#messagesUrl === undefined ? [] : [this.#messagesUrl]
+  }
+
+  #tracked<T>(message: Promise<T>): Promise<T> {
+    this.#messages.add(message)
+    return message.finally(() => this.#messages.delete(message))
   }
 
   callRaw(options: ClusterCallOptions, fun: string, ...args: unknown[]): Promise<RawJson> {
@@ -584,11 +607,20 @@ class ClusterNodesClient extends ClientBase {
     )
   }
 
-  async publish(
+  publish(
     topic: string,
     payload: unknown,
     headers: MessageHeaders = {},
-    { idempotent = false }: Repeatable = {},
+    repeatable: Repeatable = {},
+  ): Promise<void> {
+    return this.#tracked(this.#publish(topic, payload, headers, repeatable))
+  }
+
+  async #publish(
+    topic: string,
+    payload: unknown,
+    headers: MessageHeaders,
+    { idempotent = false }: Repeatable,
   ): Promise<void> {
     checkName('a topic', topic)
     const { clock, random } = this.#env
@@ -634,6 +666,10 @@ class ClusterNodesClient extends ClientBase {
 
   async close(): Promise<void> {
     if (this.#isClosed) return
+    const handingOver = this.handOver(() =>
+      this.#messages.size === 0 ? undefined : Promise.allSettled(this.#messages),
+    )
+    if (handingOver !== undefined) await handingOver
     this.#isClosed = true
     this.#stopRefreshing?.()
     this.#topics.close(closedError())

@@ -10,10 +10,10 @@ const PASSED_ON = 'another node refused a call: '
 
 /**
  * Returns the error that a current node would have answered.
- * @param funs the functions that the request names
+ * @param funs the functions that the request names; undefined if it is no call of the program
  */
-export function withoutNestedRefusal(error: unknown, funs: readonly string[]): unknown {
-  if (!isNestedRefusal(error, funs)) return error
+export function withoutNestedRefusal(error: unknown, funs: readonly string[] | undefined): unknown {
+  if (funs === undefined || !isNestedRefusal(error, funs)) return error
   const { message, name } = new NestedCallError(error)
   const details = `${name}: ${message}`
   const object = { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details }

@@ -82,6 +82,11 @@ export class ContractChecks {
     return this.#leaving(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
   }
 
+  /** Resolves when outgoing messages no longer wait for a schema. Undefined if none does. */
+  get pending(): Promise<unknown> | undefined {
+    return this.#outgoing.pending
+  }
+
   /**
    * Strips the payload of a message without refusing one that does not fit. Returns a promise only
    * if the schema is asynchronous.

@@ -13,6 +13,11 @@ export class InOrder {
   #last: Promise<unknown> = Promise.resolve()
   #waiting = 0
 
+  /** Resolves when the messages that wait now have been passed on. Undefined if none waits. */
+  get pending(): Promise<unknown> | undefined {
+    return this.#waiting > 0 ? this.#last : undefined
+  }
+
   /**
    * Starts `check` at once, and calls `pass` after those of all earlier messages. Later ones do not
    * wait for what `pass` returns.

@@ -12,6 +12,7 @@ function start(handle: BatchHandler<number>, options: ConsumeBatchOptions, heade
   let arrived = Promise.withResolvers<void>()
   const cancelled = Promise.withResolvers<string>()
   async function call({ kwargs }: { kwargs: Readonly<Record<string, unknown>> }, fun: string) {
+    if (fun === 'queue_cancel_receive') arrived.resolve()
     if (fun === 'queue_nack') seen.failed.push(kwargs.message_id)
     if (fun === 'queue_ack_many')
       seen.acknowledged.push((kwargs.messages as string[][]).map(([id]) => id).join())

@@ -3,11 +3,12 @@
  * single messages, which takes, extends and acknowledges them: to that one, a message is being
  * handled until its batch has ended.
  */
-import { type Env, type LogScope, withTimeLimit } from '../../base/index.ts'
-import { HandlerTimeoutError, InvalidOptionError } from '../../wire/browser.ts'
+import type { Env, LogScope } from '../../base/index.ts'
+import { InvalidOptionError } from '../../wire/browser.ts'
 import type { ConsumeOptions, Consumer } from './consumer.ts'
 import { JobMessage } from './job-message.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
+import { type HandlerEnv, runHandler } from './run-handler.ts'
 
 export interface ConsumeBatchOptions extends Omit<ConsumeOptions, 'concurrency' | 'timeoutMs'> {
   /** Most messages in a batch. Default 10. */
@@ -56,7 +57,7 @@ const SIZE = 10
 const WAIT_MS = 50
 
 export class BatchConsumer<T> implements Consumer {
-  readonly #timers: Env['timers']
+  readonly #env: HandlerEnv
   readonly #log: LogScope
   readonly #handle: BatchHandler<T>
   readonly #options: ConsumeBatchOptions
@@ -73,14 +74,14 @@ export class BatchConsumer<T> implements Consumer {
   #loggedError: unknown
 
   constructor(
-    { log, timers }: Pick<Env, 'log' | 'timers'>,
+    env: HandlerEnv & Pick<Env, 'log'>,
     consume: Consume<T>,
     handle: BatchHandler<T>,
     options: ConsumeBatchOptions,
   ) {
     const { concurrency = 1, signal, size = SIZE, timeoutMs, waitMs, ...ofSingle } = options
-    this.#timers = timers
-    this.#log = log.scope('client.api')
+    this.#env = env
+    this.#log = env.log.scope('client.api')
     this.#handle = handle
     this.#options = options
     this.#size = size
@@ -147,7 +148,7 @@ export class BatchConsumer<T> implements Consumer {
     while (this.#freePlaces > 0 && this.#collected.length > 0) {
       if (this.#collected.length < this.#size && !this.#isStopping) {
         const { waitMs = WAIT_MS } = this.#options
-        this.#cancelWait ??= this.#timers.after(waitMs, () => void this.#runBatch())
+        this.#cancelWait ??= this.#env.timers.after(waitMs, () => void this.#runBatch())
         return
       }
       void this.#runBatch()
@@ -191,15 +192,15 @@ export class BatchConsumer<T> implements Consumer {
         failures.set(message, error)
       },
     }
-    // A copy, which the function may sort or empty.
-    const run = () => this.#handle([...messages], batch)
-    const { timeoutMs } = this.#options
-    if (timeoutMs === undefined) return run()
-    return withTimeLimit(this.#timers, timeoutMs, run, () => {
-      const error = new HandlerTimeoutError(timeoutMs)
-      controller.abort(error)
-      for (const message of messages) if (message instanceof HandledMessage) message.abort(error)
-      return error
+    return runHandler(this.#env, {
+      timeoutMs: this.#options.timeoutMs,
+      // A copy, which the function may sort or empty.
+      handle: () => this.#handle([...messages], batch),
+      onGiveUp(error, running) {
+        controller.abort(error)
+        for (const message of messages)
+          if (message instanceof HandledMessage) message.abort(error, running)
+      },
     })
   }
 

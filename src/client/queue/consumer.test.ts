@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type LogScope, silentLog } from '../../base/index.ts'
-import { RpcError } from '../../wire/browser.ts'
+import { JOB_HEADER, RpcError } from '../../wire/browser.ts'
 import { CommandNotFoundError, ConnectionLostError } from '../errors.ts'
 import { QueueConsumer } from './consumer.ts'
+
+const CANCEL = 'queue_cancel_receive'
+const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 
 /**
  * Consumes messages 1 to 4, two at a time, from a node of which only some functions are known.
@@ -87,6 +90,7 @@ describe('a consumer', () => {
       {
         env: createVirtualEnv({ seed: 1 }),
         async call({ kwargs }, fun) {
+          if (fun === CANCEL) throw UNKNOWN
           if (fun !== 'queue_receive') return { not_acknowledged: [] }
           if (asked.push(kwargs.max_messages) === 1) return [message('a'), message('b')]
           done.resolve()
@@ -100,6 +104,26 @@ describe('a consumer', () => {
     await done.promise
     await consumer.stop()
     expect(asked).toEqual([9, 9])
+  })
+
+  it('keeps no long poll open while a handler runs, and sends a result before the next', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    const asked: string[] = []
+    const job = { message_id: 'j', attempt: 1, options: { headers: { [JOB_HEADER]: '[]' } } }
+    const later = <T>(ms: number, value: T) =>
+      new Promise<T>((resolve) => env.timers.after(ms, () => resolve(value)))
+    async function call({ kwargs }: { kwargs: Readonly<Record<string, unknown>> }, fun: string) {
+      const count = asked.push(`${fun} ${kwargs.wait_seconds ?? ''}`.trim())
+      if (fun !== 'queue_receive') return {}
+      return count === 1 ? [job] : later(Number(kwargs.wait_seconds) * 1000, [])
+    }
+    new QueueConsumer({ env, call }, 'jobs', () => later(500, 'done'), { concurrency: 2 })
+    await env.advance(2_000)
+    const [long, short] = ['queue_receive 20', 'queue_receive 1']
+    expect(asked.splice(0)).toEqual([long, short, 'queue_job_complete', long])
+    new QueueConsumer({ env, call }, 'jobs', () => 'done', {})
+    await env.advance(1)
+    expect(asked).toEqual([long, 'queue_job_complete', long])
   })
 
   it('acknowledges one by one at a node of an older release', async () => {
@@ -117,6 +141,7 @@ describe('a consumer', () => {
       {
         env: createVirtualEnv({ seed: 1 }),
         async call(_call, fun) {
+          if (fun === CANCEL) throw UNKNOWN
           if (asked.push(fun) === 1)
             return [{ message_id: 'm1', topic: 't', payload: 1, attempt: 1, created_at: 0 }]
           if (fun === 'queue_ack_many') throw full
@@ -140,6 +165,7 @@ describe('a consumer', () => {
       {
         env: { ...createVirtualEnv({ seed: 1 }), log },
         async call(_call, fun) {
+          if (fun === CANCEL) throw UNKNOWN
           if (fun === 'queue_ack') return { acknowledged: false }
           if (fun === 'queue_ack_many') throw new ConnectionLostError('the node was killed')
           if (asked++ > 0) return new Promise(() => {})

@@ -7,11 +7,17 @@
  * visibility timeout of the message: while the function runs, the client extends that time.
  */
 
-import { describeThrown, type Env, type LogScope, withTimeLimit } from '../../base/index.ts'
+import {
+  backOff,
+  describeThrown,
+  type Env,
+  type LogScope,
+  withTimeLimit,
+} from '../../base/index.ts'
+import { SendBufferFullError } from '../../transport/browser.ts'
 import {
   CONSUMER_STOPPED,
   consumerId,
-  HandlerTimeoutError,
   JOB_HEADER,
   type ProgramName,
   type RawJson,
@@ -21,6 +27,7 @@ import {
 import {
   ClientClosedError,
   CommandNotFoundError,
+  DeliveryEndedError,
   isPassing,
   ResultUnknownError,
 } from '../errors.ts'
@@ -28,6 +35,7 @@ import { type Backoff, retryOf } from './backoff.ts'
 import { JobFollowers, lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
+import { needsWatching, runHandler } from './run-handler.ts'
 import { createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
 
 export interface ConsumeOptions {
@@ -42,7 +50,8 @@ export interface ConsumeOptions {
   readonly backoff?: Backoff | undefined
   /**
    * Longest time for the function to handle a message; default: as long as it takes. Then the
-   * delivery has failed, and the consumer goes on with other messages.
+   * delivery has failed, and the consumer goes on with other messages. A message with a key keeps
+   * that key until the function has ended, but no longer than its visibility timeout.
    */
   readonly timeoutMs?: number | undefined
   /** Stops the consumer, like {@link Consumer.stop}. */
@@ -82,6 +91,8 @@ interface TakenMessage {
   readonly options?: {
     readonly headers?: Readonly<Record<string, string>>
     readonly visibility_timeout_seconds?: number
+    readonly order_key?: string
+    readonly fair_key?: string
   }
   readonly attempt: number
   readonly created_at: number
@@ -89,6 +100,13 @@ interface TakenMessage {
 
 /** How long a node holds a request for messages while the queue is empty. */
 const WAIT_SECONDS = 20
+/**
+ * The same while handlers run. A Python node answers the requests of a connection one after the
+ * other, so their acknowledgements and extensions wait behind the long poll.
+ */
+const BUSY_WAIT_SECONDS = 1
+/** How long a stopping consumer waits for the node to end its open request for messages. */
+const CANCEL_TIMEOUT_MS = 2_000
 /** Timeout of each request: the client's own limit may be shorter than the wait. */
 const TIMEOUT_MS = 35_000
 const PAUSE_INITIAL_MS = 250
@@ -116,6 +134,12 @@ export class QueueConsumer<T> implements Consumer {
   /** Of running jobs, to learn that they are cancelled. Made for the first job. */
   #followers: JobFollowers | undefined
   #isStopping = false
+  /** The open request for messages. It resolves when its messages have been passed on. */
+  #receiving: Promise<void> | undefined
+  /** Set while a stopping consumer waits for that request to end. */
+  #cancelling: Promise<void> | undefined
+  /** Each function ends one wait of {@link #outwait}. */
+  readonly #outwaiting = new Set<() => void>()
   /** Messages that are being handled. */
   #running = 0
   /** Messages here, until the queue has answered what became of them. */
@@ -163,11 +187,22 @@ export class QueueConsumer<T> implements Consumer {
     if (!this.#isStopping) {
       this.#isStopping = true
       this.#options.signal?.removeEventListener('abort', this.stop)
+      for (const endWait of this.#outwaiting) endWait()
+      if (this.#receiving !== undefined) this.#cancelling = this.#cancelReceive(this.#receiving)
       this.#endIfDone()
       this.#wake()
     }
     return this.#stopped.promise
-  };
+  }
+
+  /**
+   * Stops the consumer because its client closes. Resolves when messages that no handler has seen
+   * are on their way back. It does not wait for running handlers.
+   */
+  async leave(): Promise<void> {
+    void this.stop()
+    await this.#cancelling
+  }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
@@ -184,9 +219,12 @@ export class QueueConsumer<T> implements Consumer {
       // First, since the queue may hold back messages until these have ended.
       this.#acknowledge()
       try {
-        await this.#receive()
+        this.#receiving = this.#receive()
+        await this.#receiving
+        this.#receiving = undefined
         pauseMs = PAUSE_INITIAL_MS
       } catch (error) {
+        this.#receiving = undefined
         if (error instanceof ClientClosedError) void this.stop()
         if (this.#isStopping) return
         if (!isLost(error)) void this.#report(error)
@@ -199,7 +237,7 @@ export class QueueConsumer<T> implements Consumer {
   async #receive(): Promise<void> {
     const taken = await this.#ask('queue_receive', {
       max_messages: this.#concurrency - this.#running,
-      wait_seconds: WAIT_SECONDS,
+      wait_seconds: this.#running > 0 ? BUSY_WAIT_SECONDS : WAIT_SECONDS,
     })
     for (const message of taken as readonly TakenMessage[]) void this.#work(message)
     // Functions that returned at once have made room: the next request asks for as many messages
@@ -207,9 +245,29 @@ export class QueueConsumer<T> implements Consumer {
     await undefined
   }
 
-  #ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown> {
+  /**
+   * Ends the open request for messages, so that the next message goes to another consumer. An older
+   * node cannot do that, and a message that still comes is given back.
+   */
+  async #cancelReceive(receiving: Promise<void>): Promise<void> {
+    const ended = () =>
+      Promise.race([
+        receiving,
+        this.#ask('queue_cancel_receive', {}, CANCEL_TIMEOUT_MS).then(() => receiving),
+      ])
+    const { timers } = this.#deps.env
+    await withTimeLimit(timers, CANCEL_TIMEOUT_MS, ended, () => new Error('late')).catch(() => {})
+    this.#cancelling = undefined
+    this.#endIfDone()
+  }
+
+  #ask(
+    fun: string,
+    kwargs: Readonly<Record<string, unknown>>,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<unknown> {
     const ids = { queue_name: this.queue, subscriber_id: this.#subscriberId }
-    return this.#deps.call({ kwargs: { ...ids, ...kwargs }, timeoutMs: TIMEOUT_MS }, fun)
+    return this.#deps.call({ kwargs: { ...ids, ...kwargs }, timeoutMs }, fun)
   }
 
   #woken(): Promise<void> {
@@ -228,13 +286,10 @@ export class QueueConsumer<T> implements Consumer {
 
   /** Handles one message, and settles it. Never rejects. */
   async #work(taken: TakenMessage): Promise<void> {
+    if (this.#isStopping) return this.#giveBack(taken)
     const { attempt, message_id: messageId, options = {} } = taken
     const { headers = {}, visibility_timeout_seconds: timeoutSeconds = VISIBILITY_SECONDS } =
       options
-    const known = { message_id: messageId, attempt }
-    // The message came after the end: return it, so that another consumer can have it at once.
-    if (this.#isStopping)
-      return this.#settle('queue_nack', { ...known, delay_seconds: 0, detail: CONSUMER_STOPPED })
     this.#running++
     this.#open++
     const given = {
@@ -246,25 +301,83 @@ export class QueueConsumer<T> implements Consumer {
       createdAt: taken.created_at,
       reportProgress: (progress: string) => void this.#noteProgress(messageId, attempt, progress),
     }
+    const hasKey = options.order_key !== undefined || options.fair_key !== undefined
     const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given)
     const message = job ?? new HandledMessage(given)
-    const { timeoutMs } = this.#options
-    const extended = this.#extender.begin(messageId, attempt, timeoutSeconds)
+    const work = this.#extender.begin(messageId, attempt, timeoutSeconds)
+    work.handled = message
     try {
-      const result = await (timeoutMs === undefined
-        ? this.#handle(message)
-        : this.#handleWithin(timeoutMs, message))
-      if (job !== undefined) void this.#complete(job, job.encoded(result), extended)
-      else if (this.#handled.push(extended) === 1) queueMicrotask(this.#acknowledge)
+      const result = await this.#callHandler(message)
+      work.handled = undefined
+      if (job !== undefined) {
+        const encoded = job.encoded(result)
+        const reports = job.end()
+        // The result must leave before the next long poll, which would delay it at a Python node.
+        if (reports !== undefined) await reports
+        void this.#complete(job, encoded, work, hasKey)
+      } else if (this.#handled.push(work) === 1) queueMicrotask(this.#acknowledge)
       this.#running--
     } catch (error) {
+      work.handled = undefined
       if (job !== undefined) await job.end()
-      // The next message waits until this one is back: it may have to go first.
-      if (job?.isWithdrawn !== true) await this.#fail(message, error, job?.hasBadResult === true)
+      const isWithdrawn = job?.isWithdrawn === true
+      if (!isWithdrawn) void this.#report(error, message)
+      const settle = () =>
+        isWithdrawn
+          ? this.#letGo(work, hasKey)
+          : this.#fail(message, error, job?.hasBadResult === true)
+      const { stillRunning } = message
+      if (hasKey && stillRunning !== undefined) {
+        const ended = this.#outwait(stillRunning, timeoutSeconds * 1000)
+        void ended.then(settle).then(() => this.#end(work))
+      } else {
+        // The next message waits until this one is back: it may have to go first.
+        await settle()
+        this.#end(work)
+      }
       this.#running--
-      this.#end(extended)
     }
     this.#wake()
+  }
+
+  #callHandler(message: HandledMessage<T>): unknown {
+    const { env } = this.#deps
+    const { timeoutMs } = this.#options
+    if (!needsWatching(env, timeoutMs)) return this.#handle(message)
+    return runHandler(env, {
+      timeoutMs,
+      handle: () => this.#handle(message),
+      onGiveUp: (error, running) => message.abort(error, running),
+    })
+  }
+
+  /** Returns a message that came after the stop. The queue does not count this attempt. */
+  async #giveBack({ attempt, message_id }: TakenMessage): Promise<void> {
+    this.#open++
+    const unseen = { message_id, attempt, delay_seconds: 0, detail: CONSUMER_STOPPED }
+    await this.#settle('queue_nack', unseen)
+    this.#open--
+    this.#endIfDone()
+  }
+
+  /**
+   * Waits for a handler that has timed out and still runs. Returning its message would free the
+   * key, and another handler of that key would start beside it. The wait ends after `limitMs`, or
+   * when the consumer stops, because the handler may hang.
+   */
+  async #outwait(running: Promise<void>, limitMs: number): Promise<void> {
+    if (this.#isStopping) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const cancel = this.#deps.env.timers.after(limitMs, resolve)
+    this.#outwaiting.add(resolve)
+    await Promise.race([running, promise])
+    this.#outwaiting.delete(resolve)
+    cancel()
+  }
+
+  /** Tells the queue that the handler of a cancelled job has ended, which frees the job's key. */
+  async #letGo({ attempt, messageId }: Work, hasKey: boolean): Promise<void> {
+    if (hasKey) await this.#settle('queue_nack', { message_id: messageId, attempt })
   }
 
   /**
@@ -273,7 +386,6 @@ export class QueueConsumer<T> implements Consumer {
    */
   #fail(message: HandledMessage<T>, error: unknown, isFinal: boolean): Promise<void> {
     const { backoff, retryDelaySeconds = null } = this.#options
-    void this.#report(error, message)
     const retry = isFinal
       ? { requeue: false }
       : backoff && retryOf(backoff, error, message, (mistake) => this.#report(mistake, message))
@@ -295,37 +407,30 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /** Acknowledges a job with its result. Never rejects. */
-  async #complete(job: JobMessage<T>, result: RawJson, work: Work): Promise<void> {
+  async #complete(job: JobMessage<T>, result: RawJson, work: Work, hasKey: boolean): Promise<void> {
     const { attempt, messageId } = job
-    await job.end()
-    if (!job.isWithdrawn)
-      await this.#settle('queue_job_complete', { job_id: messageId, attempt, result })
+    if (job.isWithdrawn) await this.#letGo(work, hasKey)
+    else await this.#settle('queue_job_complete', { job_id: messageId, attempt, result })
     this.#end(work)
-    this.#wake()
-  }
-
-  #handleWithin(timeoutMs: number, message: HandledMessage<T>): Promise<unknown> {
-    return withTimeLimit(
-      this.#deps.env.timers,
-      timeoutMs,
-      () => this.#handle(message),
-      () => {
-        const error = new HandlerTimeoutError(timeoutMs)
-        message.abort(error)
-        return error
-      },
-    )
   }
 
   /** False when the message can not be kept. Never rejects. */
-  async #extend({ attempt, messageId }: Work): Promise<boolean> {
+  async #extend(work: Work): Promise<boolean> {
     if (!this.#canExtend) return false
+    const { attempt, messageId } = work
+    const lose = (why: string): false => {
+      work.handled?.abort(
+        new DeliveryEndedError(`message ${messageId} of queue ${this.queue} ${why}`),
+      )
+      return false
+    }
     try {
       const answer = await this.#ask('queue_extend', { message_id: messageId, attempt })
-      return (answer as { readonly extended: boolean }).extended
+      const { extended } = answer as { readonly extended: boolean }
+      return extended || lose('was taken back, and another consumer may have it')
     } catch (error) {
       if (isLost(error)) return true
-      if (error instanceof ClientClosedError) return false
+      if (error instanceof ClientClosedError) return lose('returns to it: the client was closed')
       const why = describeThrown(error).message
       if (!(error instanceof CommandNotFoundError)) {
         this.#log.warn(
@@ -372,7 +477,6 @@ export class QueueConsumer<T> implements Consumer {
         ),
       )
     for (const work of done) this.#end(work)
-    this.#wake()
   }
 
   /**
@@ -420,6 +524,12 @@ export class QueueConsumer<T> implements Consumer {
         return
       } catch (error) {
         if (isLost(error)) continue
+        if (error instanceof SendBufferFullError) {
+          // Nothing was sent, so this does not count. The message is extended meanwhile.
+          left++
+          await backOff(this.#deps.env, 1)
+          continue
+        }
         // The job has come to a node of a release without jobs, where it is a message like others.
         if (fun === 'queue_job_complete' && lacksJobs(error))
           return this.#settle('queue_ack', { message_id: kwargs.job_id, attempt: kwargs.attempt })
@@ -433,10 +543,11 @@ export class QueueConsumer<T> implements Consumer {
     this.#extender.end(work)
     this.#open--
     if (this.#isStopping) this.#endIfDone()
+    else this.#wake()
   }
 
   #endIfDone(): void {
-    if (this.#open > 0) return
+    if (this.#open > 0 || this.#cancelling !== undefined) return
     this.#extender.close()
     this.#stopped.resolve()
   }

@@ -76,11 +76,11 @@ export class JobMessage<T> extends HandledMessage<T> {
     }
   }
 
-  /** The handler has ended. Resolves when its progress reports have been sent. */
-  async end(): Promise<void> {
+  /** The handler has ended. Returns a promise if progress reports are still being sent. */
+  end(): Promise<void> | undefined {
     this.#hasEnded = true
     this.#stopFollowing?.()
-    await this.#sending
+    return this.#sending
   }
 
   #follow(): Cancel {

@@ -3,7 +3,7 @@
  * cluster and nodes themselves share it.
  */
 
-import type { Env } from '../../base/index.ts'
+import { type Env, macroTurn, withTimeLimit } from '../../base/index.ts'
 import type { ProgramName } from '../../wire/browser.ts'
 import type { CallOptions, ClientOptions } from '../api.ts'
 import { checkCallback, checkName, checkOptions } from '../check-options.ts'
@@ -14,21 +14,27 @@ import type { Job, SubmitOptions } from './job-api.ts'
 import { Jobs } from './job-handle.ts'
 import { createQueueManagement } from './management.ts'
 import type { QueueManagement } from './management-api.ts'
-import { createQueueSender, type SendOptions } from './queue-sender.ts'
+import { QueueSender, type SendOptions } from './queue-sender.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
 
 export type ProgramOptions = Pick<ClientOptions, 'contract' | 'program'>
 
+/** The longest time that `close()` waits for what the program has handed over. */
+const HAND_OVER_MS = 2_000
+
 export abstract class QueueClient {
   /** Undefined: the program has no contract. */
   readonly checks: ContractChecks | undefined
   readonly #env: Env
   readonly #program: ProgramName | undefined
-  readonly #sendToQueue = createQueueSender((options, fun, ...args) =>
+  readonly #sender = new QueueSender((options, fun, ...args) =>
     this.callWith(options, fun, ...args),
   )
+  readonly #sendToQueue = this.#sender.send
+  /** The consumers that have not ended. */
+  readonly #running = new Set<Pick<QueueConsumer<unknown>, 'leave'>>()
   #queues: QueueManagement | undefined
   #madeJobs: Jobs | undefined
 
@@ -99,6 +105,32 @@ export abstract class QueueClient {
     return this.#madeJobs
   }
 
+  /** Clients call this before each request, so that it cannot overtake earlier messages. */
+  protected flushSends(): void {
+    this.#sender.flush()
+  }
+
+  /**
+   * Prepares for `close()`. It stops the consumers, and passes on the messages and acknowledgements
+   * that wait in this client. Returns undefined if all of that has happened already.
+   * @param underWay returns further work that has to end first, if there is any
+   */
+  protected handOver(underWay?: () => Promise<unknown> | undefined): Promise<void> | undefined {
+    this.flushSends()
+    const checked = this.checks?.pending
+    if (checked === undefined && this.#running.size === 0 && underWay?.() === undefined)
+      return undefined
+    const finish = async (): Promise<void> => {
+      await Promise.all([checked, ...[...this.#running].map((consumer) => consumer.leave())])
+      // Handlers that have just returned send their acknowledgements within this turn.
+      await macroTurn()
+      this.flushSends()
+      await underWay?.()
+    }
+    const late = () => new Error('late')
+    return withTimeLimit(this.#env.timers, HAND_OVER_MS, finish, late).catch(() => {})
+  }
+
   /** Every new consumer passes here, so that a node can stop its own. */
   protected adopt(consumer: Consumer, _stopped: Promise<void>): Consumer {
     return consumer
@@ -108,8 +140,10 @@ export abstract class QueueClient {
     checkName('the name of a queue', queue)
     const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
     const deps = { env: this.#env, program: this.#program, call }
-    if (this.checks === undefined) return new QueueConsumer(deps, queue, handle, options)
-    const checked = this.checks.consuming(queue, handle as Handler<unknown>, options)
-    return new QueueConsumer<T>(deps, queue, ...checked)
+    const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
+    const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))
+    this.#running.add(consumer)
+    void consumer.stopped.then(() => this.#running.delete(consumer))
+    return consumer
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../../wire/browser.ts'
 import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
-import { createQueueSender } from './queue-sender.ts'
+import { QueueSender } from './queue-sender.ts'
 
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 
@@ -15,7 +15,7 @@ function sampleNode({ isOld = false } = {}) {
       ? { message_id: 'none', error_message: 'it is full' }
       : { message_id: `m${++last}`, error_message: null }
   }
-  const send = createQueueSender(async (options, fun, queue, ...payloads) => {
+  const { send } = new QueueSender(async (options, fun, queue, ...payloads) => {
     calls.push(
       [
         fun,
@@ -57,7 +57,7 @@ describe('messages that are sent to a queue in one turn', () => {
       send('jobs', 3),
     ])
     expect(calls).toEqual([
-      'queue_send jobs 1 {}',
+      'queue_send_many jobs 1 {}',
       'queue_send jobs 2 {"options":{"delay_seconds":3},"topic":"late"}',
       'queue_send jobs 3 {}',
     ])
@@ -67,7 +67,13 @@ describe('messages that are sent to a queue in one turn', () => {
     const { calls, send } = sampleNode()
     const long = 'x'.repeat(20_000)
     await Promise.all([1, 2, 3, 4, 5].map(() => send('jobs', long)))
-    expect(calls.map((call) => call.split(' ').length - 3)).toEqual([2, 2, 1])
+    expect(calls.map((call) => call.split(' ').length - 3)).toEqual([1, 2, 2])
+  })
+
+  it('keep their order at a node that turns out to take no batches', async () => {
+    const { send } = sampleNode({ isOld: true })
+    const sends = [send('jobs', 1), send('jobs', 2), send('jobs', 3, { topic: 'last' })]
+    expect(await Promise.all(sends)).toEqual(['m1', 'm2', 'm3'])
   })
 
   it('travel one by one to a node that takes them no other way', async () => {

@@ -1,9 +1,12 @@
 /**
  * Sends messages to queues. Those that a program sends to a queue in one turn of its event loop
  * travel in one call, and a node with storage stores them together, which takes a fraction of the
- * time. Each has its own answer.
+ * time.
+ *
+ * Batching does not change the outcome. Each message has its own answer, the messages of a queue
+ * keep their order, and the client calls {@link QueueSender.flush} before any other request.
  */
-import { encodeJson, RawJson } from '../../wire/browser.ts'
+import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/browser.ts'
 import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
 import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
@@ -52,98 +55,178 @@ export type SendToQueue = (
 
 interface Waiting {
   readonly payload: RawJson
+  readonly options: SendOptions | undefined
+  /** False if it has options, or if the node would refuse a whole batch because of it. */
+  readonly mayJoin: boolean
   readonly resolve: (messageId: string) => void
   readonly reject: (error: unknown) => void
+}
+
+/** The messages for one queue that have not been sent yet. */
+interface Outbox {
+  messages: Waiting[]
+  characters: number
+  /** Set while the messages wait for the answer to a probe. */
+  isHeld: boolean
 }
 
 interface SendAnswer {
   readonly message_id: string
   readonly error_message: string | null
+  /** The largest frame that the node reads. Only the first answer of a batch has it. */
+  readonly frame_bytes_max?: number
 }
 
 /** Of the messages in a call: a node reads longer frames twice. */
 const CHARACTERS_MAX = 50_000
 const MESSAGES_MAX = 1_000
+/**
+ * The size of a batch before the node has answered one. That first batch is a probe: its answer
+ * shows whether the node takes batches, and how large they may be.
+ */
+const PROBE_CHARACTERS = 1_000
+/** If more messages must leave before that answer, small batches would exceed `pendingMax`. */
+const UNPROBED_MESSAGES_MAX = 1_000
+/** Room in a frame for all but the payloads. */
+const ENVELOPE_BYTES = 2_000
 const NO_OPTIONS = {}
 
-export function createQueueSender(call: CallFunction): SendToQueue {
+export class QueueSender {
+  readonly #call: CallFunction
   /** By queue. */
-  const joined = new Map<string, { readonly messages: Waiting[]; characters: number }>()
-  /** Nodes of older releases take messages one by one. */
-  let isJoining = true
+  readonly #outboxes = new Map<string, Outbox>()
+  /** Undefined until the node has answered a batch, and 0 if it takes messages only one by one. */
+  #charactersMax: number | undefined
+  /** Set while this class calls the client, which flushes before each call. */
+  #isSending = false
 
-  function join(queue: string, message: Waiting): void {
-    const { length } = message.payload.text
-    const before = joined.get(queue)
-    if (
-      before !== undefined &&
-      (before.characters + length > CHARACTERS_MAX || before.messages.length === MESSAGES_MAX)
-    )
-      flush(queue)
-    const batch = joined.get(queue)
-    if (batch !== undefined) {
-      batch.messages.push(message)
-      batch.characters += length
-      return
-    }
-    joined.set(queue, { messages: [message], characters: length })
-    queueMicrotask(() => flush(queue))
+  constructor(call: CallFunction) {
+    this.#call = call
   }
 
-  function flush(queue: string): void {
-    const messages = joined.get(queue)?.messages ?? []
-    joined.delete(queue)
-    if (messages.length > 1 && isJoining) void sendTogether(queue, messages)
-    else for (const message of messages) void sendAlone(queue, message)
+  readonly send: SendToQueue = (queue, given, options) =>
+    new Promise((resolve, reject) => {
+      const payload = new RawJson(encodeValidated(encodeJson, given))
+      const mayJoin = options === undefined && fitsInList(payload.text)
+      const outbox = this.#outboxFor(queue, payload)
+      outbox.messages.push({ payload, options, mayJoin, resolve, reject })
+      outbox.characters += payload.text.length + 1
+      if (!mayJoin) this.#drain(queue, outbox)
+    })
+
+  /** Sends all messages now, also those that wait for a probe. */
+  flush(): void {
+    if (this.#outboxes.size === 0 || this.#isSending) return
+    for (const [queue, outbox] of this.#outboxes) this.#drain(queue, outbox, { mayHold: false })
+  }
+
+  /** A full batch leaves at once, so that the node works on it while the next is collected. */
+  #outboxFor(queue: string, { text }: RawJson): Outbox {
+    const outbox = this.#outboxes.get(queue)
+    if (outbox === undefined) return this.#openOutbox(queue)
+    const { characters, messages } = outbox
+    if (characters + text.length < CHARACTERS_MAX && messages.length < MESSAGES_MAX) return outbox
+    this.#drain(queue, outbox)
+    return this.#outboxes.get(queue) ?? this.#openOutbox(queue)
+  }
+
+  #openOutbox(queue: string): Outbox {
+    const outbox: Outbox = { messages: [], characters: 0, isHeld: false }
+    this.#outboxes.set(queue, outbox)
+    queueMicrotask(() => this.#drain(queue, outbox))
+    return outbox
+  }
+
+  #drain(queue: string, outbox: Outbox, { mayHold } = { mayHold: true }): void {
+    if ((outbox.isHeld && mayHold) || this.#outboxes.get(queue) !== outbox) return
+    const { messages } = outbox
+    if (mayHold && this.#charactersMax === undefined && messages.length > 1)
+      return this.#probe(queue, outbox)
+    this.#outboxes.delete(queue)
+    const unprobedMax = messages.length > UNPROBED_MESSAGES_MAX ? CHARACTERS_MAX : PROBE_CHARACTERS
+    for (let start = 0; start < messages.length; ) {
+      const batch = batchAt(messages, start, this.#charactersMax ?? unprobedMax)
+      start += batch.length
+      if (batch.length > 1) void this.#sendTogether(queue, batch)
+      else void this.#sendAlone(queue, batch[0] as Waiting)
+    }
+  }
+
+  /** Sends a small first batch, and holds the other messages of the queue until its answer. */
+  #probe(queue: string, outbox: Outbox): void {
+    const batch = batchAt(outbox.messages, 0, PROBE_CHARACTERS)
+    outbox.messages = outbox.messages.slice(batch.length)
+    outbox.isHeld = true
+    // There is no second probe after a failure: each would wait for a timeout of its own.
+    void this.#sendTogether(queue, batch).then(() => this.#drain(queue, outbox, { mayHold: false }))
   }
 
   /** Never rejects. */
-  async function sendTogether(queue: string, messages: readonly Waiting[]): Promise<void> {
+  async #sendTogether(queue: string, messages: readonly Waiting[]): Promise<void> {
     try {
-      const answers = (await call(
-        NO_OPTIONS,
-        'queue_send_many',
-        queue,
-        ...messages.map(({ payload }) => payload),
-      )) as readonly SendAnswer[]
-      for (const [index, { reject, resolve }] of messages.entries())
-        settle(answers[index] as SendAnswer, resolve, reject)
+      const payloads = messages.map(({ payload }) => payload)
+      const answered = this.#ask(NO_OPTIONS, 'queue_send_many', queue, payloads)
+      const answers = (await answered) as readonly SendAnswer[]
+      const bytes = (answers[0]?.frame_bytes_max ?? Number.POSITIVE_INFINITY) - ENVELOPE_BYTES
+      // A character takes up to three bytes.
+      this.#charactersMax = Math.max(0, Math.min(this.#charactersMax ?? CHARACTERS_MAX, bytes / 3))
+      for (const [index, message] of messages.entries())
+        settle(message, answers[index] as SendAnswer)
     } catch (error) {
       if (error instanceof CommandNotFoundError) {
-        isJoining = false
-        for (const message of messages) void sendAlone(queue, message)
+        this.#charactersMax = 0
+        for (const message of messages) void this.#sendAlone(queue, message)
       } else for (const { reject } of messages) reject(error)
     }
   }
 
-  async function sendAlone(queue: string, { payload, reject, resolve }: Waiting): Promise<void> {
+  /** Never rejects. */
+  async #sendAlone(queue: string, message: Waiting): Promise<void> {
+    const { options, payload } = message
     try {
-      settle((await call(NO_OPTIONS, 'queue_send', queue, payload)) as SendAnswer, resolve, reject)
+      const given = options === undefined ? NO_OPTIONS : { kwargs: kwargsOf(options) }
+      const transaction = options?.transaction
+      const fun = transaction === undefined ? 'queue_send' : 'queue_prepare_send'
+      const answer = await this.#ask(given, fun, queue, [payload])
+      if (transaction === undefined) settle(message, answer as SendAnswer)
+      else message.resolve(await sendInTransaction(transaction, queue, answer))
     } catch (error) {
-      reject(error)
+      message.reject(error)
     }
   }
 
-  return async (queue, payload, options) => {
-    const text = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
-    if (options === undefined)
-      return new Promise((resolve, reject) => join(queue, { payload: text, resolve, reject }))
-    // What was sent before arrives before.
-    flush(queue)
-    const { messageId, topic, transaction } = options
-    const kwargs = {
-      options: messageOptionsOf(options),
-      ...(topic !== undefined && { topic }),
-      ...(messageId !== undefined && { message_id: messageId }),
+  #ask(
+    options: Parameters<CallFunction>[0],
+    fun: string,
+    queue: string,
+    payloads: readonly RawJson[],
+  ): Promise<unknown> {
+    this.#isSending = true
+    try {
+      return this.#call(options, fun, queue, ...payloads)
+    } finally {
+      this.#isSending = false
     }
-    if (transaction !== undefined)
-      return sendInTransaction(
-        transaction,
-        queue,
-        await call({ kwargs }, 'queue_prepare_send', queue, text),
-      )
-    const answer = (await call({ kwargs }, 'queue_send', queue, text)) as SendAnswer
-    return new Promise((resolve, reject) => settle(answer, resolve, reject))
+  }
+}
+
+/** The messages from `start` on that travel in one call. There is always at least one. */
+function batchAt(messages: readonly Waiting[], start: number, charactersMax: number): Waiting[] {
+  let end = start
+  for (let characters = 0; end < messages.length && end - start < MESSAGES_MAX; end++) {
+    const { mayJoin, payload } = messages[end] as Waiting
+    characters += payload.text.length + 1
+    if (!mayJoin || characters > charactersMax) break
+  }
+  return messages.slice(start, Math.max(end, start + 1))
+}
+
+function kwargsOf(options: SendOptions): Record<string, unknown> {
+  const { messageId, topic } = options
+  return {
+    options: messageOptionsOf(options),
+    ...(topic !== undefined && { topic }),
+    ...(messageId !== undefined && { message_id: messageId }),
   }
 }
 
@@ -161,11 +244,7 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
   return Object.fromEntries(Object.entries(ofMessage).filter(([, value]) => value !== undefined))
 }
 
-function settle(
-  { error_message: problem, message_id: id }: SendAnswer,
-  resolve: Waiting['resolve'],
-  reject: Waiting['reject'],
-): void {
-  if (problem === null) resolve(id)
-  else reject(new OperationRefusedError(problem))
+function settle({ reject, resolve }: Waiting, answer: SendAnswer): void {
+  if (answer.error_message === null) resolve(answer.message_id)
+  else reject(new OperationRefusedError(answer.error_message))
 }

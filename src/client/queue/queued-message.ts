@@ -14,8 +14,8 @@ export interface QueuedMessage<T = unknown> {
    */
   reportProgress(progress: string): void
   /**
-   * Aborts when the `timeoutMs` of the consumer is over, or its job is cancelled. The function
-   * should end then.
+   * Aborts when the `timeoutMs` of the consumer is over, its job is cancelled, or the queue has
+   * taken the message back. The function should end then.
    */
   readonly signal: AbortSignal
   /**
@@ -35,6 +35,8 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   readonly createdAt: number
   readonly reportProgress: (progress: string) => void
   #controller: AbortController | undefined
+  /** Set when the handler was given up while it still ran. Resolves when it has ended. */
+  #running: Promise<void> | undefined
 
   constructor(message: Omit<QueuedMessage<T>, 'signal'>) {
     this.messageId = message.messageId
@@ -51,7 +53,12 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     return this.#controller.signal
   }
 
-  abort(reason: Error): void {
+  get stillRunning(): Promise<void> | undefined {
+    return this.#running
+  }
+
+  abort(reason: Error, stillRunning?: Promise<void>): void {
+    this.#running ??= stillRunning
     this.#controller ??= new AbortController()
     this.#controller.abort(reason)
   }

@@ -11,6 +11,8 @@ export interface Work {
   readonly intervalMs: number
   deadline: DeadlineHandle<Work> | undefined
   isDone: boolean
+  /** Set while a handler has the message, so that it can be told when the message is lost. */
+  handled: { abort(reason: Error): void } | undefined
 }
 
 export type WorkExtender = ReturnType<typeof createWorkExtender>
@@ -45,6 +47,7 @@ export function createWorkExtender(
         intervalMs: (timeoutSeconds * 1000) / EXTENSIONS,
         deadline: undefined,
         isDone: false,
+        handled: undefined,
       }
       wait(work)
       return work

@@ -5,7 +5,12 @@
 import { counted, mapConcurrently } from '../../base/index.ts'
 import { ownCall, ownCaller } from '../../rpc/index.ts'
 import { type HeldMessage, queueSystem } from '../../systems/queue/index.ts'
-import { type ClientMessages, type ClientRow, CONSUMER_STOPPED, RawJson } from '../../wire/index.ts'
+import {
+  type ClientMessages,
+  type ClientRow,
+  CONSUMER_DISCONNECTED,
+  RawJson,
+} from '../../wire/index.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import type { OwnClients } from './own-clients.ts'
 
@@ -113,7 +118,7 @@ export class ClientControl {
     const { fabric, host, nodeId, remote } = this.#deps.running
     const { env, settings, systems } = host
     if (node === nodeId) {
-      const rejection = { attempt, delaySeconds: 0, detail: CONSUMER_STOPPED }
+      const rejection = { attempt, delaySeconds: 0, detail: CONSUMER_DISCONNECTED }
       const found = systems.of(queueSystem).api?.get(queue)
       return (await found?.durably.reject(id, consumer, rejection)) ?? false
     }
@@ -125,7 +130,7 @@ export class ClientControl {
       subscriber_id: consumer,
       attempt,
       delay_seconds: 0,
-      detail: CONSUMER_STOPPED,
+      detail: CONSUMER_DISCONNECTED,
       local_only: true,
     }
     const parent = ownCall(env, ownCaller(settings.clusterId), REJECT, ANSWER_MS)

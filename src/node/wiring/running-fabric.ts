@@ -213,6 +213,7 @@ export class RunningFabric {
       refusalOf: remote.admission.requestRefusal,
       vouches: createCallerTrust(settings, fabric.peers).vouches,
       callNode: remote.callNode,
+      flushCalls: () => remote.forwarder.flushCalls(),
       hubs: fabric.hubs && { links: fabric.hubs, ask: remote.hubs?.ask },
       requests: this.#requests,
       answerBytesMax({ caller: { connectionId: id } }: Call) {

@@ -183,8 +183,10 @@ export class Bundles {
     const { headers, outcome, request } = answer
     const characters = (outcome.error ?? outcome.result).text.length
     if (common !== undefined && characters < BUNDLED_CHARACTERS_MAX)
-      this.#answers.add(common, answer, characters)
-    else this.#with.replies.reply(headers, request, outcome)
+      return this.#answers.add(common, answer, characters)
+    // Earlier answers of this turn still wait for their bundle, and must not be overtaken.
+    this.#answers.flush()
+    this.#with.replies.reply(headers, request, outcome)
   }
 
   #sendAnswers(

@@ -101,6 +101,11 @@ export class Forwarder {
     return new RemoteEndpoint(this.#outgoing, target, isOnly)
   }
 
+  /** Sends the calls of this turn that wait for their bundle. */
+  flushCalls(): void {
+    this.#outgoing.flush()
+  }
+
   /**
    * A fabric message of type `rpc`.
    * @param scan of the text it came as; undefined when it came as an object

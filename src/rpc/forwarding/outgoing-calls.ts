@@ -132,6 +132,11 @@ export class OutgoingCalls {
     this.#send(new OutgoingCall(command, running, outcome, isOnly, this.#abandon), target)
   }
 
+  /** Sends the calls of this turn that wait for their bundle. */
+  flush(): void {
+    this.#groups.flush()
+  }
+
   /** The call that waits for the answer with this id. */
   pending(requestId: string): OutgoingCall | undefined {
     return this.#pending.get(requestId)
@@ -260,8 +265,10 @@ export class OutgoingCalls {
       characters >= BUNDLED_CHARACTERS_MAX ||
       !links.has(hop, 'bundles/1') ||
       !isBundled(command, running.deadlineMs - nowMs)
-    if (isAlone) this.#transmit(call)
-    else this.#groups.add(call, call, characters)
+    if (!isAlone) return this.#groups.add(call, call, characters)
+    // Earlier calls of this turn still wait for their bundle, and must not be overtaken.
+    this.#groups.flush()
+    this.#transmit(call)
   }
 
   #transmitTogether(

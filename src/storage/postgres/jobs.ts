@@ -5,6 +5,7 @@
 import { UNBLOCKED } from './job-schema.ts'
 import type { Query } from './query.ts'
 import type { Claim } from './shared-queue-store.ts'
+import { storableText } from './storable-text.ts'
 
 export interface SharedJob {
   readonly id: string
@@ -104,21 +105,27 @@ export class PostgresJobTables {
   async addProgress(queue: number, id: string, text: string, kept: number): Promise<boolean> {
     const sql = `UPDATE mpreg.job SET progress = progress[greatest(1, cardinality(progress) + 2 - $4::integer):] || $3::text,
         progress_count = progress_count + 1 WHERE queue = $1 AND name = $2 AND state = 'queued' RETURNING name`
-    return (await this.#query(sql, [queue, id, text, kept])).length > 0
+    return (await this.#query(sql, [queue, id, storableText(text), kept])).length > 0
   }
 
   /**
    * Removes the message of a job, whoever has it. It locks the message before the record, as the
-   * triggers do.
+   * triggers do. A running message with a key stays without further deliveries, so that it holds
+   * the key until its handler has ended.
    * @returns false: there is none
    */
   async cancelQueued(queue: number, id: string, reason: string): Promise<boolean> {
     const cancelled = await this.#query(
-      `WITH gone AS (DELETE FROM mpreg.message WHERE queue = $1 AND name = $2 AND died IS NULL
-           AND EXISTS (SELECT FROM mpreg.job WHERE queue = $1 AND name = $2 AND state = 'queued') RETURNING attempt)
+      `WITH found AS MATERIALIZED (SELECT id, consumers IS NOT NULL AND NOT starts_with(coalesce(consumers[1], ''), '(operator) ')
+             AND (key IS NOT NULL OR coalesce(fair_key, '') <> '') AS holds_key
+           FROM mpreg.message WHERE queue = $1 AND name = $2 AND died IS NULL AND deliveries_max > 0
+             AND EXISTS (SELECT FROM mpreg.job WHERE queue = $1 AND name = $2 AND state = 'queued') FOR UPDATE),
+         deleted AS (DELETE FROM mpreg.message m USING found f WHERE m.id = f.id AND NOT holds_key RETURNING attempt),
+         held AS (UPDATE mpreg.message m SET deliveries_max = 0 FROM found f WHERE m.id = f.id AND holds_key RETURNING attempt),
+         gone AS (SELECT attempt FROM deleted UNION ALL SELECT attempt FROM held)
          UPDATE mpreg.job SET state = 'cancelled', ended = now(), attempts = gone.attempt, result = NULL, error = $3 FROM gone
          WHERE queue = $1 AND name = $2 RETURNING name`,
-      [queue, id, reason],
+      [queue, id, storableText(reason)],
     )
     return cancelled.length > 0
   }
@@ -171,7 +178,7 @@ export class PostgresJobTables {
   ): Promise<number> {
     const sql = `UPDATE mpreg.job SET state = $3, error = $4, ended = now(), ${UNBLOCKED}
         WHERE queue = $1 AND state = 'blocked' AND ${id === null ? '$2::text IS NULL' : 'name = $2'} RETURNING name`
-    return (await this.#query(sql, [queue, id, state, error])).length
+    return (await this.#query(sql, [queue, id, state, storableText(error)])).length
   }
 
   // --- upkeep ---

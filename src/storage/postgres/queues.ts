@@ -5,7 +5,8 @@
  *
  * A message waits (`due` is null), is delayed (`due`, and no `consumers`), with a consumer (`due`,
  * and `consumers`), or dead (`died`). `consumers` is empty while subscribers of the node `owner`
- * have it.
+ * have it. A message with `deliveries_max = 0` belongs to a cancelled job whose handler still runs.
+ * It only holds its key, and is deleted when that delivery ends.
  */
 
 import { createAdds } from './adds.ts'
@@ -35,6 +36,7 @@ import type {
   SharedService,
   SharedWaiting,
 } from './shared-queue-store.ts'
+import { storableText } from './storable-text.ts'
 import { createTakes, type Takes, WAITING } from './takes.ts'
 import type { Wakes } from './wakes.ts'
 
@@ -66,14 +68,18 @@ const BACKOFF = `CASE WHEN (q.config::json->>'retry_backoff_seconds')::float8 > 
   (q.config::json->>'retry_backoff_seconds')::float8 * 2 ^ least(m.attempt - 1, 30)) * (0.5 + random() / 2) ELSE 0 END`
 
 /**
- * @param chosen selects `id`, whether it `dies`, why, and after which `wait` it is delivered again
- *   otherwise
+ * @param chosen selects `id`, `deliveries_max`, whether it `dies`, why, and after which `wait` it
+ *   is delivered again otherwise
  */
 const failing = (chosen: string): string => `
-  UPDATE mpreg.message m SET owner = NULL, died = CASE WHEN f.dies THEN now() END, reason = CASE WHEN f.dies THEN f.reason END,
+  WITH f AS MATERIALIZED (${chosen}),
+  cancelled AS (DELETE FROM mpreg.message m USING f WHERE m.id = f.id AND f.deliveries_max = 0 RETURNING m.queue, m.name),
+  failed AS (UPDATE mpreg.message m SET owner = NULL, died = CASE WHEN f.dies THEN now() END, reason = CASE WHEN f.dies THEN f.reason END,
     detail = CASE WHEN f.dies THEN f.detail END, consumers = CASE WHEN f.dies THEN f.consumers END,
     due = CASE WHEN NOT f.dies AND f.wait > 0 THEN now() + f.wait * interval '1 s' END
-  FROM (${chosen}) f WHERE m.id = f.id RETURNING m.queue, m.name AS id, f.dies AS "isDead"`
+    FROM f WHERE m.id = f.id AND f.deliveries_max > 0 RETURNING m.queue, m.name, f.dies)
+  SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled" FROM failed
+  UNION ALL SELECT queue, name, false, true FROM cancelled`
 
 /**
  * Messages whose time is over, of each queue.
@@ -264,8 +270,17 @@ export class PostgresQueueTables {
   async giveBack(queue: number, messageIds: readonly string[]): Promise<void> {
     await this.#deps.query(
       `UPDATE mpreg.message SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
-         WHERE queue = $1 AND name = ANY ($2::text[]) AND consumers IS NOT NULL AND died IS NULL`,
+         WHERE queue = $1 AND name = ANY ($2::text[]) AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0`,
       [queue, messageIds],
+    )
+  }
+
+  /** As {@link giveBack}, for a consumer. Returns false if it no longer has the message. */
+  release(queue: number, claim: Claim): Promise<boolean> {
+    return this.#isOne(
+      `UPDATE mpreg.message m SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
+         WHERE ${CLAIMED} AND m.deliveries_max > 0 RETURNING m.id`,
+      this.#claimValues(claim, queue),
     )
   }
 
@@ -304,7 +319,7 @@ export class PostgresQueueTables {
   note(queue: number, claim: Claim, consumer: string, progress: string): Promise<boolean> {
     return this.#isOne(
       `UPDATE mpreg.message m SET progress = $7::text, reporter = $6::text, reported = clock_timestamp() WHERE ${CLAIMED} RETURNING m.id`,
-      [...this.#claimValues(claim, queue), consumer, progress],
+      [...this.#claimValues(claim, queue), consumer, storableText(progress)],
     )
   }
 
@@ -324,10 +339,10 @@ export class PostgresQueueTables {
     claim: Claim,
     { consumers, delaySeconds, detail, reason, requeue }: SharedFailure,
   ): Promise<SharedOutcome | undefined> {
-    const values = [requeue, reason, detail, consumers ?? null, delaySeconds ?? null]
+    const values = [requeue, reason, storableText(detail), consumers ?? null, delaySeconds ?? null]
     const [failed] = await this.#deps.query<SharedOutcome>(
       failing(
-        `SELECT m.id, NOT $6::boolean OR m.attempt >= m.deliveries_max AS dies, $7::text AS reason, $8::text AS detail,
+        `SELECT m.id, m.deliveries_max, NOT $6::boolean OR m.attempt >= m.deliveries_max AS dies, $7::text AS reason, $8::text AS detail,
              coalesce($9::text[], m.consumers) AS consumers, coalesce($10::float8, ${BACKOFF}) AS wait
            FROM mpreg.message m JOIN mpreg.queue q ON q.number = m.queue WHERE ${CLAIMED} FOR UPDATE OF m`,
       ),
@@ -343,7 +358,7 @@ export class PostgresQueueTables {
     const [failed, ready] = await Promise.all([
       this.#deps.query<SharedOutcome>(
         failing(
-          `SELECT m.id, m.attempt >= m.deliveries_max AS dies, 'Max retries exceeded' AS reason, 'nobody acknowledged it in time' AS detail,
+          `SELECT m.id, m.deliveries_max, m.attempt >= m.deliveries_max AS dies, 'Max retries exceeded' AS reason, 'nobody acknowledged it in time' AS detail,
                m.consumers, ${BACKOFF} AS wait FROM ${overdue('consumers IS NOT NULL')}`,
         ),
       ),
@@ -482,7 +497,7 @@ export class PostgresQueueTables {
          ON CONFLICT (queue, name) DO NOTHING`,
       [
         ...[queue, id, topic, rank, key, body, deliveriesMax, pulledSeconds, pushedSeconds],
-        ...[attempts, reason, detail, consumers, diedAt, message.fairKey ?? null],
+        ...[attempts, reason, storableText(detail), consumers, diedAt, message.fairKey ?? null],
       ],
     )
   }

@@ -160,6 +160,8 @@ export interface SharedOutcome {
   readonly id: string
   /** It has become a dead letter; otherwise it is delivered again. */
   readonly isDead: boolean
+  /** Its job had been cancelled, so the message was deleted instead. */
+  readonly isCancelled: boolean
 }
 
 export interface SharedChanges {

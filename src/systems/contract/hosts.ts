@@ -134,6 +134,8 @@ export interface FabricHost {
    */
   vouches(nodeId: string): boolean
   readonly callNode: CallNode
+  /** Sends the calls that wait for their bundle, so that a later message cannot overtake them. */
+  flushCalls?(): void
   /** Access to the hubs, or undefined if the settings name none. */
   readonly hubs: FabricHubs | undefined
   /** Runs requests in the form in which clients send them, and under the same rules. */

@@ -40,6 +40,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
     queue_receive: [
       'queue_ack',
       'queue_ack_many',
+      'queue_cancel_receive',
       'queue_extend',
       'queue_job_complete',
       'queue_job_status',

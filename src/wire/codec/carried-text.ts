@@ -50,6 +50,17 @@ export function refuseUnfit(text: string, where: string): void {
   if (mayOverflow(text)) refuseOverflow(text, where)
 }
 
+/** Whether a node accepts a JSON text as one element of a list, such as an argument of a call. */
+export function fitsInList(text: string): boolean {
+  if (nestsDeeper(text, JSON_DEPTH_MAX - 1)) return false
+  try {
+    if (mayOverflow(text)) refuseOverflow(text, '')
+    return true
+  } catch {
+    return false
+  }
+}
+
 /** The JSON text with lone surrogates replaced by U+FFFD, as in every encoded value. */
 export function wholeCharacters(text: string): string {
   if (!text.includes('\\ud') && !text.includes('\\uD')) return text

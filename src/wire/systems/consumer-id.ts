@@ -11,8 +11,13 @@ export interface ProgramName {
   readonly host: string
 }
 
-/** What a consumer that ends says of messages which it gives back unhandled. */
+/**
+ * The `detail` with which a consumer returns a message that no handler has seen. The queue does not
+ * count that delivery as an attempt.
+ */
 export const CONSUMER_STOPPED = 'its consumer stopped'
+/** The `detail` with which a node returns the messages of a client that an operator disconnects. */
+export const CONSUMER_DISCONNECTED = 'its consumer was disconnected'
 
 const CHARACTERS_MAX = 64
 const OF_CLIENT = /^consumer_[0-9A-Z]{26}(?:\/|$)/

@@ -6,6 +6,7 @@
 import type { Cancel } from '../../../base/index.ts'
 import type {
   Claim,
+  SharedOutcome,
   SharedQueueState,
   SharedQueueStore,
   SharedService,
@@ -28,7 +29,13 @@ import {
 } from '../../../wire/index.ts'
 import type { Extension } from '../core/acknowledgements.ts'
 import { checkExtension, checkProgress, sendOptions } from '../core/config.ts'
-import { DeadLetters, errorOf, GIVEN_BACK, isConsumerFailure } from '../core/dead-letters.ts'
+import {
+  DeadLetters,
+  errorOf,
+  GIVEN_BACK,
+  isConsumerFailure,
+  isUnseen,
+} from '../core/dead-letters.ts'
 import { fingerprintOf } from '../core/deduplication.ts'
 import { QueueMessageTooLargeError, SharedQueueError } from '../core/errors.ts'
 import { deliverAtOnce } from '../core/fire-and-forget.ts'
@@ -220,6 +227,10 @@ export class SharedQueue implements Queue {
     // A message may have come meanwhile.
     if (this.#serveCalls !== callsBefore) this.serve()
     return answer
+  }
+
+  cancelReceive(subscriberId: string): number {
+    return this.#state.receivers.cancel(subscriberId)
   }
 
   async extend(id: string, consumer: string, { attempt, seconds }: Extension = {}) {
@@ -438,8 +449,8 @@ export class SharedQueue implements Queue {
   }
 
   /** A consumer of any node had not acknowledged a message in time. */
-  timedOut(messageId: string, isDead: boolean): void {
-    this.#failed(messageId, isDead, 'Max retries exceeded')
+  timedOut(outcome: SharedOutcome): void {
+    this.#failed(outcome, 'Max retries exceeded')
   }
 
   /** A message was removed for a newer one with its `replace_key`. */
@@ -682,10 +693,22 @@ export class SharedQueue implements Queue {
   #reject(id: string, consumer: string, rejection: Rejection): Promise<boolean> {
     const { attempt } = rejection
     const detail = rejection.detail ?? `${consumer} ${GIVEN_BACK}`
-    return (
-      this.#pushed.settle(id, consumer, attempt, rejection) ??
-      this.#fail({ id, consumer, attempt }, 'Max retries exceeded', detail, rejection)
-    )
+    const pushed = this.#pushed.settle(id, consumer, attempt, rejection)
+    if (pushed !== undefined) return pushed
+    const claim = { id, consumer, attempt }
+    const fail = () => this.#fail(claim, 'Max retries exceeded', detail, rejection)
+    return isUnseen(rejection) ? this.#release(claim).then((isDone) => isDone || fail()) : fail()
+  }
+
+  /** Makes a message wait as it did before its delivery, which no handler has seen. */
+  #release(claim: Claim): Promise<boolean> {
+    return this.#retried(async () => {
+      if (!(await this.#store.release(this.number, claim))) return false
+      this.#removeFromFlight()
+      this.#waiting++
+      this.changed()
+      return true
+    })
   }
 
   /** A message that a consumer of any node has, or a subscriber of this one. */
@@ -735,22 +758,22 @@ export class SharedQueue implements Queue {
       if (outcome === undefined) return false
       const error = errorOf({ reason, detail })
       const isFirst = (claim.attempt ?? 1) === 1
-      if (isConsumerFailure(detail))
+      if (isConsumerFailure(detail) && !outcome.isCancelled)
         outcomes.fail(error, isFirst, env.clock.monotonic(), env.clock.wall())
       if (outcome.isDead) this.#deadErrors.add(error, env.clock.wall())
-      this.#failed(claim.id, outcome.isDead, reason)
+      this.#failed(outcome, reason)
       return true
     })
   }
 
-  #failed(messageId: string, isDead: boolean, reason: DeadLetterReason): void {
+  #failed({ id, isCancelled, isDead }: SharedOutcome, reason: DeadLetterReason): void {
     const { counts, observer } = this.#state
     this.#removeFromFlight()
     if (isDead) {
       this.#dead++
       counts.messages_failed++
-      observer?.failed(this.name, { message_id: messageId }, reason)
-    } else {
+      observer?.failed(this.name, { message_id: id }, reason)
+    } else if (!isCancelled) {
       this.#waiting++
       counts.messages_requeued++
     }
@@ -833,7 +856,10 @@ export class SharedQueue implements Queue {
     const lettersMax = config.enable_dead_letter_queue ? config.dead_letters_max : 0
     if (this.#dead > lettersMax) {
       const dropped = await this.#store.trimLetters(this.number, lettersMax)
-      if (config.enable_dead_letter_queue) counts.dead_letters_dropped += dropped
+      if (config.enable_dead_letter_queue && dropped > 0) {
+        counts.dead_letters_dropped += dropped
+        this.#state.reportDroppedLetters(counts.dead_letters_dropped)
+      }
     }
     if (config.message_ttl_seconds !== null && this.#waiting > 0)
       counts.messages_expired += await this.#store.expire(this.number, config.message_ttl_seconds)

@@ -247,7 +247,7 @@ class SharedQueues {
     const startedMs = clock.monotonic()
     try {
       const { failed, ready } = await this.#store.tend()
-      for (const { id, isDead, queue } of failed) this.#numbered(queue)?.timedOut(id, isDead)
+      for (const outcome of failed) this.#numbered(outcome.queue)?.timedOut(outcome)
       for (const queue of ready) this.#numbered(queue)?.changed()
       await this.#look()
     } catch (error) {

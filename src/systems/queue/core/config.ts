@@ -33,6 +33,7 @@ const QUEUE: QueueConfig = {
   message_ttl_seconds: null,
   enable_dead_letter_queue: true,
   dead_letter_max_receives: null,
+  // A minimum: see defaultLettersMax.
   dead_letters_max: 1_000,
   enable_deduplication: false,
   deduplication_window_seconds: 300,
@@ -187,7 +188,13 @@ export function queueConfig(
     check(where, option, value, rule)
     config[option] = value
   }
+  config.dead_letters_max = given.dead_letters_max ?? defaultLettersMax(config, defaults)
   return config as unknown as QueueConfig
+}
+
+/** A queue keeps as many dead letters as it holds messages, so that an outage loses none. */
+function defaultLettersMax({ max_size }: Record<string, unknown>, defaults: QueueConfig): number {
+  return Math.max(defaults.dead_letters_max, max_size as number)
 }
 
 /**
@@ -214,6 +221,8 @@ export function storedConfig(
         `queue ${name}: its stored ${option} ${JSON.stringify(value)} is none of this release, and the default holds`,
       )
   }
+  if (stored.dead_letters_max === undefined)
+    config.dead_letters_max = defaultLettersMax(config, defaults)
   return config as unknown as QueueConfig
 }
 

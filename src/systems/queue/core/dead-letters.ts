@@ -3,11 +3,16 @@
  * which the store of a durable queue knows it.
  */
 import { copiedText } from '../../../base/index.ts'
-import { CONSUMER_STOPPED, type DeadLetter, type DeadLetterReason } from '../../../wire/index.ts'
+import {
+  CONSUMER_DISCONNECTED,
+  CONSUMER_STOPPED,
+  type DeadLetter,
+  type DeadLetterReason,
+} from '../../../wire/index.ts'
 import { type CountedError, ErrorCounts } from '../observability/error-counts.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
 import { letterBytes } from './message-size.ts'
-import type { StoredMessage } from './stored-message.ts'
+import type { Rejection, StoredMessage } from './stored-message.ts'
 
 /** Kept of what the last consumer said. */
 const DETAIL_CHARACTERS_MAX = 1_000
@@ -125,13 +130,23 @@ export const TIMED_OUT = {
   reason: 'Max retries exceeded',
   detail: 'nobody acknowledged it in time',
 } as const
+const CONSUMER_ENDED: readonly unknown[] = [
+  CONSUMER_STOPPED,
+  CONSUMER_DISCONNECTED,
+  SUBSCRIBER_GONE.detail,
+]
 
 /**
  * A message that returns because its consumer ends goes to another one: that is no failure of the
  * consumer.
  */
 export function isConsumerFailure(detail: string | null): boolean {
-  return detail !== CONSUMER_STOPPED && detail !== SUBSCRIBER_GONE.detail
+  return !CONSUMER_ENDED.includes(detail)
+}
+
+/** Whether a consumer returns a message that no handler has seen, which costs no attempt. */
+export function isUnseen({ detail, requeue }: Rejection): boolean {
+  return detail === CONSUMER_STOPPED && requeue !== false
 }
 
 /** Why a message failed: the error of its consumer, where there is one. */

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv, type VirtualEnv } from '../../../base/index.ts'
+import { createVirtualEnv, type LogScope, silentLog, type VirtualEnv } from '../../../base/index.ts'
 import {
   type QueueConfig,
   type QueueMessageGuarantee,
@@ -615,6 +615,25 @@ describe('a queue keeps to its bounds', () => {
       messages_failed: 0,
       current_queue_size: 0,
     })
+  })
+
+  it('warns when it drops a dead letter', async () => {
+    const warnings: string[] = []
+    const log: LogScope = { ...silentLog, scope: () => log, warn: (line) => warnings.push(line) }
+    const config = queueConfig(
+      'q',
+      { max_retries: 0, dead_letters_max: 1 },
+      QUEUES_PRESETS.standard.queue,
+    )
+    const queue = new LocalQueue({
+      env: { ...createVirtualEnv({ seed: 1 }), log },
+      name: 'q',
+      config,
+    })
+    for (const topic of ['a', 'b', 'c']) queue.send(topic, body, 'at_least_once')
+    for (const { message_id } of await queue.receive({ subscriberId: 'w', max: 3 }))
+      queue.reject(message_id, 'w', {})
+    expect(warnings).toEqual([expect.stringContaining('queue q drops its oldest dead letters')])
   })
 
   it('keeps the newest dead letters and brings them back when asked', async () => {

@@ -186,6 +186,10 @@ export class LocalQueue implements Queue {
       : receivers.wait(request)
   }
 
+  cancelReceive(subscriberId: string): number {
+    return this.#state.receivers.cancel(subscriberId)
+  }
+
   acknowledge(messageId: string, subscriberId: string, attempt?: number): boolean {
     return this.#acknowledgements.acknowledgeNow(messageId, subscriberId, attempt)
   }

@@ -16,7 +16,14 @@ import {
   type QueueMessage,
   type ReceivedQueueMessage,
 } from '../../../wire/index.ts'
-import { errorOf, isConsumerFailure, letterOf, SUBSCRIBER_GONE, TIMED_OUT } from './dead-letters.ts'
+import {
+  errorOf,
+  isConsumerFailure,
+  isUnseen,
+  letterOf,
+  SUBSCRIBER_GONE,
+  TIMED_OUT,
+} from './dead-letters.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import { logStep } from './message-log.ts'
 import type { PendingMessages } from './pending-messages.ts'
@@ -251,6 +258,7 @@ export class MessageLifecycle {
   // --- 4. removed, delivered again, or a dead letter ---
 
   #complete(stored: StoredMessage): void {
+    if (stored.isCancelled) return this.#drop(stored)
     const { counts, env, journal, messages, name, observer, outcomes } = this.#state
     this.#removeFromFlight(stored)
     messages.delete(stored.message.message_id)
@@ -269,6 +277,7 @@ export class MessageLifecycle {
   }
 
   #attemptFailed(stored: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
+    if (stored.isCancelled) return this.#drop(stored)
     this.#removeFromFlight(stored)
     if (this.#state.isClosed) return
     const { early, message, rejection } = stored
@@ -277,11 +286,21 @@ export class MessageLifecycle {
       early.refuse()
       return
     }
+    const isReceived = stored.deliveries[0]?.subscription === undefined
+    if (isReceived && rejection !== undefined && isUnseen(rejection)) return this.#release(stored)
     this.#countFailure(stored, reason, detail)
     if (rejection?.requeue === false) this.deadLetter(stored, 'Rejected by consumer', detail)
     else if (stored.attempt >= this.#state.deliveriesMax(message))
       this.deadLetter(stored, reason, detail)
     else this.#requeue(stored)
+  }
+
+  /** Makes a message wait as it did before its delivery, which no handler has seen. */
+  #release(stored: StoredMessage): void {
+    stored.attempt--
+    this.#state.journal?.recordRetry(stored, 0)
+    this.#state.jobs.changed(stored.message)
+    this.#pending.add(stored)
   }
 
   #countFailure({ attempt }: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
@@ -326,7 +345,10 @@ export class MessageLifecycle {
       const letter = letterOf(stored, reason, detail, env.clock.wall())
       const dropped = deadLetters.add(letter, stored.order)
       journal?.recordDeadLetter(stored.order, letter)
-      if (dropped !== undefined) journal?.record(['forget', dropped])
+      if (dropped !== undefined) {
+        journal?.record(['forget', dropped])
+        this.#state.reportDroppedLetters(deadLetters.dropped)
+      }
     } else {
       this.#state.droppedErrors.add(errorOf({ reason, detail }), env.clock.wall())
       journal?.record(['remove', stored.order])
@@ -341,13 +363,20 @@ export class MessageLifecycle {
 
   /**
    * Removes a message that a consumer has: its job was cancelled. What the consumer reports of it
-   * later does not count.
+   * later does not count. A message with a key keeps that key until the consumer reports or its
+   * time is over, so that the next handler of the key does not start beside the cancelled one.
    */
   withdraw(stored: StoredMessage): void {
+    this.#state.journal?.record(['remove', stored.order])
+    const { fair_key, order_key } = stored.message.options
+    if (order_key === undefined && fair_key === undefined) this.#drop(stored)
+    else stored.isCancelled = true
+  }
+
+  #drop(stored: StoredMessage): void {
     this.#removeFromFlight(stored)
     this.#state.messages.delete(stored.message.message_id)
-    this.#state.journal?.record(['remove', stored.order])
-    this.#pending.end(stored)
+    if (!this.#state.isClosed) this.#pending.end(stored)
   }
 
   #removeFromFlight(stored: StoredMessage): void {

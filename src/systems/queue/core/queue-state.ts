@@ -4,6 +4,7 @@
  */
 
 import { copiedText, type Env, type LogScope } from '../../../base/index.ts'
+import { logOncePer } from '../../../telemetry/index.ts'
 import {
   type ConcreteQueueOptions,
   type DeadLetterReason,
@@ -52,6 +53,8 @@ export interface QueueInit {
 
 export const QUEUE_FULL = 'Queue at maximum capacity'
 
+const DROP_LOG_INTERVAL_MS = 10_000
+
 export class QueueState {
   readonly name: string
   readonly config: QueueConfig
@@ -79,6 +82,9 @@ export class QueueState {
   /** The node is being taken out of service. */
   isHeld = false
   isClosed = false
+
+  /** Created for the first dead letter that is dropped. */
+  #dropWarnings: ReturnType<typeof logOncePer> | undefined
 
   constructor(init: QueueInit) {
     const { clusterId, config, env, name } = init
@@ -173,6 +179,17 @@ export class QueueState {
   replaced(messageId: string): void {
     this.counts.messages_replaced++
     if (this.log.debugOn) this.log.debug(`replaced queue=${this.name} id=${messageId}`)
+  }
+
+  /** @param total dead letters that this node has dropped from the queue so far */
+  reportDroppedLetters(total: number): void {
+    const { config, env, log, name } = this
+    this.#dropWarnings ??= logOncePer({ clock: env.clock, intervalMs: DROP_LOG_INTERVAL_MS })
+    this.#dropWarnings.log(name, (more) =>
+      log.warn(
+        `queue ${name} drops its oldest dead letters (${total} so far), because it keeps only dead_letters_max=${config.dead_letters_max}; redrive or delete them to make room${more}`,
+      ),
+    )
   }
 
   refused(messageId: string, why: string): QueueSendResult {

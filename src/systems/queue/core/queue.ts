@@ -162,6 +162,8 @@ export interface Queue {
    * @throws TooManyReceiversError, QueueMessageTooLargeError (by way of the promise)
    */
   receive(request: ReceiveRequest): Promise<ReceivedQueueMessage[]>
+  /** Ends the subscriber's pending receives at this node without a message. Returns how many. */
+  cancelReceive(subscriberId: string): number
   /**
    * False unless the message is in flight, to this subscriber, and in this attempt if one is named.
    */

@@ -45,12 +45,16 @@ export interface Receiver {
 }
 
 const RECEIVERS_MAX = 1_000
+/** How long a cancellation waits for a request that is still reading from the store. */
+const EARLY_CANCEL_MS = 2_000
 
 export class Receivers {
   readonly #clock: Env['clock']
   readonly #queue: string
   readonly #line = new LinkedList<Receiver>()
   readonly #deadlines: DeadlineQueue<Receiver>
+  /** When cancellations that found no waiting request expire, by subscriber. Oldest first. */
+  readonly #earlyCancels = new Map<string, number>()
 
   constructor({ clock, timers }: Pick<Env, 'clock' | 'timers'>, queue: string) {
     this.#clock = clock
@@ -80,7 +84,9 @@ export class Receivers {
   wait(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#line.size >= RECEIVERS_MAX)
       throw new TooManyReceiversError(this.#queue, RECEIVERS_MAX)
-    const { call, signal } = request
+    const { call, signal, subscriberId } = request
+    if (this.#earlyCancels.size > 0 && this.#takeEarlyCancel(subscriberId))
+      return Promise.resolve([])
     return new Promise((resolve, reject) => {
       const leave = () => this.answer(receiver, [])
       const unhook = () => {
@@ -121,6 +127,25 @@ export class Receivers {
   /** The receiver gets an error in place of messages. */
   refuse(receiver: Receiver, error: unknown): void {
     if (this.#remove(receiver)) receiver.refuse(error)
+  }
+
+  /** Ends the pending receives of one subscriber without a message. Returns how many there were. */
+  cancel(subscriberId: string): number {
+    const own = this.list().filter(({ request }) => request.subscriberId === subscriberId)
+    for (const receiver of own) this.answer(receiver, [])
+    if (own.length > 0) return own.length
+    const nowMs = this.#clock.monotonic()
+    for (const [id, untilMs] of this.#earlyCancels) {
+      if (untilMs > nowMs && this.#earlyCancels.size < RECEIVERS_MAX) break
+      this.#earlyCancels.delete(id)
+    }
+    this.#earlyCancels.set(subscriberId, nowMs + EARLY_CANCEL_MS)
+    return 0
+  }
+
+  #takeEarlyCancel(subscriberId: string): boolean {
+    const untilMs = this.#earlyCancels.get(subscriberId) ?? 0
+    return this.#earlyCancels.delete(subscriberId) && untilMs > this.#clock.monotonic()
   }
 
   /** Ends all pending receives without a message. */

@@ -73,6 +73,11 @@ export class StoredMessage implements Ordered {
   isSuspect = false
   /** Subscribers are being called. Their answers count when all have been. */
   isDelivering = false
+  /**
+   * Its job was cancelled while a handler had it. It stays in flight only to hold its key until
+   * that handler has ended, and is then dropped.
+   */
+  isCancelled = false
   /** Set by a consumer that rejected it. */
   rejection: Rejection | undefined
   failure: { readonly reason: DeadLetterReason; readonly detail: string | null } | undefined

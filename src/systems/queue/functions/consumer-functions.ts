@@ -32,6 +32,7 @@ export function consumerFunctions(
 ): SystemFunction[] {
   return [
     receiveFunction(access, deps),
+    cancelReceiveFunction(access),
     ...acknowledgeFunctions(access),
     rejectFunction(access),
     ...workFunctions(access),
@@ -95,6 +96,16 @@ function receiveFunction(
         return queue.receive(request).then(receivedText)
       })
     },
+  )
+}
+
+function cancelReceiveFunction(access: QueueAccess): SystemFunction {
+  return queueFunction(
+    access,
+    'queue_cancel_receive',
+    'Ends the waiting queue_receive of a consumer without a message, so that it can stop.',
+    { subscriber_id: consumer },
+    (queue, _call, subscriberId: string) => ({ cancelled: queue.cancelReceive(subscriberId) }),
   )
 }
 

@@ -7,6 +7,7 @@ export const QUEUE_FUNCTIONS = {
   queue_ack: 'anywhere',
   queue_ack_many: 'anywhere',
   queue_between_nodes: 'where_it_arrives',
+  queue_cancel_receive: 'anywhere',
   queue_counts: 'anywhere',
   queue_create: 'anywhere',
   queue_dead_letters: 'anywhere',

@@ -130,7 +130,9 @@ function submitFunction(
         options: parsed(options) ?? {},
         after: referencesIn(queueName, parsed(after) ?? []),
       }
-      if (queues.autoCreates && !isLocal) await createIfMissing(queueName)
+      // Nothing is awaited for a known queue, or a later message would overtake this job.
+      const isKnown = queues.get(queueName) !== undefined || access.announced(queueName).length > 0
+      if (queues.autoCreates && !isLocal && !isKnown) await createIfMissing(queueName)
       const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after })
       return access.at(queueName, isLocal, call, kwargs, (queue) => jobs.submit(queue, call, job))
     },

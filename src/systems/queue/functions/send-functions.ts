@@ -149,16 +149,20 @@ export function sendFunctions(host: SystemHost, queues: NodeQueues): SystemFunct
       'list[dict]',
       { queue_name: name, payloads: { type: 'Any', kind: 'var_positional', doc: 'the messages' } },
       (call: Call, queueName: string, ...payloads: readonly unknown[]) =>
-        andThen(sender.sendAll(call, queueName, payloads), answerText),
+        andThen(sender.sendAll(call, queueName, payloads), (results) =>
+          answerText(results, host.settings.clientMessageBytesMax),
+        ),
       // For clients of this node: rules of other clusters on who may send name queue_send.
       { raw: true, scope: 'local' },
     ),
   ]
 }
 
-function answerText(results: readonly QueueSendResult[]): RawJson {
-  const texts = results.map(({ error_message: error, message_id }) => {
-    return `{"message_id":${quoted(message_id)},"error_message":${error === null ? null : quoted(error)}}`
+/** The first answer also tells the client how large its next batches may be. */
+function answerText(results: readonly QueueSendResult[], frameBytesMax: number): RawJson {
+  const texts = results.map(({ error_message: error, message_id }, index) => {
+    const limit = index === 0 ? `,"frame_bytes_max":${frameBytesMax}` : ''
+    return `{"message_id":${quoted(message_id)},"error_message":${error === null ? null : quoted(error)}${limit}}`
   })
   return new RawJson(`[${texts.join(',')}]`)
 }

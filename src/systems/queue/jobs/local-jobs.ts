@@ -56,6 +56,10 @@ export class LocalJobs implements JobStore {
     return reports
   }
 
+  isNew(id: string): boolean {
+    return this.#records.get(id) === undefined
+  }
+
   watch(ids: readonly string[], listener: () => void): Cancel {
     return this.#records.watchers.add(ids, listener)
   }

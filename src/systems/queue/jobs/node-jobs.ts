@@ -54,6 +54,8 @@ export class NodeJobs {
    * listeners.
    */
   readonly #calls = new Set<AbortController>()
+  /** By queue: the latest submission that waits for the lookup of an id. */
+  readonly #lookups = new Map<Queue, Promise<boolean>>()
   /** Monotonic. */
   #startedMs = 0
 
@@ -92,7 +94,9 @@ export class NodeJobs {
    */
   async submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
-    if (id !== null && (await isKnown(queue, id))) return { job_id: id, error_message: null }
+    const turn = this.#turnOf(queue, id)
+    if (turn !== undefined && (await turn) && id !== null)
+      return { job_id: id, error_message: null }
     if (after.length > 0) return this.#block(queue, call, job)
     const all = jobOptions(options, [])
     const sent = await queue.durably.send(topic, payload, 'at_least_once', all, id ?? undefined)
@@ -104,6 +108,23 @@ export class NodeJobs {
       return { job_id: sentId, error_message: refusal }
     const problem = `a message with the id ${id} was sent within the last five minutes, and is not known as a job; choose another id`
     return { job_id: id, error_message: problem }
+  }
+
+  /**
+   * Looks up the id of a new job, and resolves with whether it is known. Lookups run side by side,
+   * but they resolve in the order of the submissions, so that no job overtakes an earlier one.
+   * Returns undefined if the job can be stored at once.
+   */
+  #turnOf(queue: Queue, id: string | null): Promise<boolean> | undefined {
+    const before = this.#lookups.get(queue)
+    const isNew = id === null || (before === undefined && queue.jobs.isNew?.(id) === true)
+    if (isNew && before === undefined) return undefined
+    const lookup = id !== null && isKnown(queue, id)
+    const turn = Promise.allSettled([before, lookup]).then(() => lookup)
+    const forget = () => this.#lookups.get(queue) === turn && this.#lookups.delete(queue)
+    this.#lookups.set(queue, turn)
+    turn.then(forget, forget)
+    return turn
   }
 
   /**

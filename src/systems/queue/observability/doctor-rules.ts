@@ -80,6 +80,7 @@ function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
     waiting: Math.max(one.waiting, other.waiting),
     in_flight: Math.max(one.in_flight, other.in_flight),
     dead_letters: Math.max(one.dead_letters, other.dead_letters),
+    dead_letters_dropped: (one.dead_letters_dropped ?? 0) + (other.dead_letters_dropped ?? 0),
     consumers: one.consumers + other.consumers,
     idle_seconds: Math.min(one.idle_seconds, other.idle_seconds),
     refused: one.refused + other.refused,
@@ -302,7 +303,9 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
   const idle = isUnattended(queue)
     ? `, and no consumer has taken one for ${duration(queue.idle_seconds)}`
     : ''
-  return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead, ${refused} were rejected; ${consumers} consumers${idle}`
+  const dropped = queue.dead_letters_dropped ?? 0
+  const lost = dropped > 0 ? ` (${dropped} more were dropped for good at dead_letters_max)` : ''
+  return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead${lost}, ${refused} were rejected; ${consumers} consumers${idle}`
 }
 
 function moreConsumers({ held = 0, name, waiting }: QueueFacts): string {

@@ -81,6 +81,8 @@ export const queueFactsCheck = record({
   waiting_max: number,
   in_flight: number,
   dead_letters: number,
+  /** Dead letters that made room for newer ones. Absent if there were none. */
+  dead_letters_dropped: optional(number),
   /** Subscriptions, and consumers that wait for a message. */
   consumers: number,
   /** Since a consumer got a message, or since the queue was made. */

@@ -37,6 +37,7 @@ export function factsOfQueue(
     waiting_max: queue.config.max_size,
     in_flight: counts.current_in_flight_count,
     dead_letters: counts.dead_letters,
+    ...(counts.dead_letters_dropped > 0 && { dead_letters_dropped: counts.dead_letters_dropped }),
     consumers: queue.subscriptionCount + counts.waiting_receivers,
     idle_seconds: queue.idleSeconds,
     refused: counts.messages_refused,

@@ -23,7 +23,7 @@ export interface QueueContext {
   readonly clusterId: string
   readonly fabric: Pick<
     FabricHost,
-    'allowsCluster' | 'nodeId' | 'nodeProblem' | 'refusalOf' | 'router' | 'siblings'
+    'allowsCluster' | 'flushCalls' | 'nodeId' | 'nodeProblem' | 'refusalOf' | 'router' | 'siblings'
   > & { readonly links: Pick<PeerSender, 'has' | 'isConnected'> }
   readonly catalog: QueueCatalog
   /** Undefined: this node has none, and only passes on. */

@@ -106,6 +106,8 @@ export class RemoteSends {
    * answer is asked for.
    */
   send(request: QueueRequest): Promise<QueueSendResult> {
+    // Jobs travel as calls. Those that were submitted before this message go first.
+    this.#context.fabric.flushCalls?.()
     return new Promise((resolve) => {
       this.counts.total_federated_messages++
       const send = new RemoteSend(request, resolve)

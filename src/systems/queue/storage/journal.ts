@@ -181,7 +181,7 @@ export class Journal {
   #recordDeliveries(): void {
     const delivered = this.#delivered
     this.#delivered = []
-    for (const { attempt, order, place } of delivered)
-      if (place === 'in_flight') this.record(['note', order, attempt, null])
+    for (const { attempt, isCancelled, order, place } of delivered)
+      if (place === 'in_flight' && !isCancelled) this.record(['note', order, attempt, null])
   }
 }
