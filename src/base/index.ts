@@ -8,6 +8,7 @@
  * algorithm.
  */
 
+export { isAnswered, markAnswered } from './answered-errors.ts'
 export * from './collections/articulation-points.ts'
 export * from './collections/binary-heap.ts'
 export * from './collections/bounded-queue.ts'

@@ -1,9 +1,9 @@
 /** Errors on the caller's side. Every class has a stable `code`. */
+import { markAnswered } from '../base/index.ts'
 import {
   answeredError,
   CALL_INTERRUPTED,
   MpregError,
-  markAnswered,
   messageWithCause,
   NODE_STOPPING,
   REPEAT_UNKNOWN,

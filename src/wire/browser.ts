@@ -56,7 +56,7 @@ export {
   numberedCall,
   REPEAT_UNKNOWN,
 } from './rpc/machine-frames.ts'
-export { markAnswered, NestedCallError, ownFailure } from './rpc/nested-call.ts'
+export { NestedCallError } from './rpc/nested-call.ts'
 export { CALL_LABEL, encodePlainCall, scanPlainResult } from './rpc/plain-call.ts'
 export {
   answeredError,

@@ -7,8 +7,8 @@
 import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import type { Piscina } from 'piscina'
-import { type LogScope, silentLog } from '../../base/index.ts'
-import { errorLine, RPC_CODES, RpcError } from '../../wire/index.ts'
+import { type LogScope, markAnswered, silentLog } from '../../base/index.ts'
+import { answeredError, errorLine, RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { WorkerFailure, WorkerOutcome, WorkerTask } from './worker.ts'
 import { workerFile } from './worker-file.ts'
 
@@ -164,7 +164,8 @@ function noThreads(): RpcError {
 }
 
 /** Rebuilds the error that the function threw from the parts that can be copied between threads. */
-function errorOf({ name, message, stack, rpc }: WorkerFailure): Error {
+function errorOf({ isAnswer, name, message, stack, rpc }: WorkerFailure): Error {
+  if (isAnswer && rpc !== undefined) return markAnswered(answeredError(rpc))
   const error = rpc === undefined ? Object.assign(new Error(message), { name }) : new RpcError(rpc)
   if (stack !== undefined) error.stack = stack
   return error

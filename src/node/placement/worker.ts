@@ -5,8 +5,8 @@
  * What it throws comes back as data: the copy between threads keeps neither the class of an error
  * nor what was added to it.
  */
-import { describeThrown } from '../../base/index.ts'
-import { ownFailure, type RpcErrorObject } from '../../wire/browser.ts'
+import { describeThrown, isAnswered } from '../../base/index.ts'
+import type { RpcErrorObject } from '../../wire/index.ts'
 
 export interface WorkerTask {
   /** `file:` URL. */
@@ -24,6 +24,8 @@ export interface WorkerFailure {
   readonly stack: string | undefined
   /** The function's own answer, when it threw one. */
   readonly rpc?: RpcErrorObject
+  /** Whether that error answered a call that the function made. */
+  readonly isAnswer: boolean
 }
 
 export default async function run(task: WorkerTask): Promise<WorkerOutcome> {
@@ -41,7 +43,7 @@ export default async function run(task: WorkerTask): Promise<WorkerOutcome> {
     }
     return { ok: true, value }
   } catch (error) {
-    return failureOf(ownFailure(error))
+    return failureOf(error)
   }
 }
 
@@ -53,6 +55,7 @@ function failureOf(error: unknown): WorkerFailure {
     name,
     message: rpc?.message ?? message,
     stack: stackOf(error),
+    isAnswer: isAnswered(error),
     ...(rpc && { rpc }),
   }
 }

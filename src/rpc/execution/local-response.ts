@@ -1,11 +1,6 @@
 /** The answer to a request that was made in this process. */
-import {
-  answeredError,
-  markAnswered,
-  parseJson,
-  type RpcErrorObject,
-  remoteFailure,
-} from '../../wire/index.ts'
+import { markAnswered } from '../../base/index.ts'
+import { answeredError, parseJson, type RpcErrorObject, remoteFailure } from '../../wire/index.ts'
 
 /**
  * The result of a command.

@@ -7,11 +7,8 @@
  * run. The node then reports an ordinary failure. Errors that the inner function chose for itself,
  * such as a 404, pass through unchanged.
  */
-import { isTransientError } from '../../base/index.ts'
+import { isAnswered, isTransientError } from '../../base/index.ts'
 import { MpregError, RPC_CODES, type RpcError } from '../errors.ts'
-
-/** Registered globally, because a function may use another copy of this package. */
-const ANSWERED = Symbol.for('mpreg.answered')
 
 /** The messages with which nodes, as opposed to functions, refuse a caller with 403 or 429. */
 const REFUSED_BY_NODE = /^(?:forbidden: ForbiddenError: |discovery_|Node of cluster ')/
@@ -26,26 +23,14 @@ export class NestedCallError extends MpregError {
   }
 }
 
-/** Marks an error as the answer to a call that this process made. */
-export function markAnswered<E extends Error>(error: E): E {
-  return Object.defineProperty(error, ANSWERED, { value: true })
-}
-
 /** Returns the error to report for a function that threw `error`. */
 export function ownFailure(error: unknown): unknown {
-  try {
-    const answer = error as RpcError
-    if (error instanceof Error && ANSWERED in error && describesCall(answer))
-      return new NestedCallError(answer)
-  } catch {
-    // The thrown value cannot be read, so it is not one of the marked errors.
-  }
-  return error
+  return isAnswered(error) && describesCall(error as RpcError) ? new NestedCallError(error) : error
 }
 
 function describesCall(error: RpcError): boolean {
   const { code, message, rpcCode } = error
   if (rpcCode === RPC_CODES.forbidden || rpcCode === RPC_CODES.rateLimited)
     return REFUSED_BY_NODE.test(message)
-  return code === 'schema_mismatch' || (rpcCode !== undefined && isTransientError(error, true))
+  return code === 'schema_mismatch' || isTransientError(error, true)
 }
